@@ -15,6 +15,8 @@ export interface Message {
   readonly body?: Body;
   readonly rev?: number;
   readonly system?: boolean;
+  /** A placeholder: `from` is no user, and `ts` is approximate. */
+  readonly lost?: boolean;
 }
 
 /** `status` is 0 if the server did not answer. */

@@ -23,15 +23,21 @@ export async function paged<T>({ fetch, render, list, frame = list, ifEmpty, ord
   const problem = h("div");
   const more = button("Show more", () => void loadMore());
 
-  /** Pages can be short or empty, as each comes from one cell. */
+  /** Pages can be short or empty: each comes from one cell, and history ends before a part that cannot be read. */
   async function load(): Promise<HTMLElement[]> {
     const items: T[] = [];
     let next = cursor;
-    do {
-      const page = await fetch(next);
-      items.push(...page.items);
-      next = page.next ?? undefined;
-    } while (next !== undefined && items.length < PAGE_LEN);
+    try {
+      do {
+        const page = await fetch(next);
+        items.push(...page.items);
+        next = page.next ?? undefined;
+      } while (next !== undefined && items.length < PAGE_LEN);
+    } catch (error) {
+      if (items.length === 0) throw error;
+      // The earlier pages are shown, and the button repeats the failed one.
+      problem.append(failure(error));
+    }
     cursor = next;
     more.hidden = next === undefined;
     const elements = (order ? items.sort(order) : items).map(render);

@@ -1,10 +1,11 @@
 /** All conversations, newest activity first, below a field that finds one, starts another, or searches their messages. */
 import type { ChatClient, Connection, ClientConversation as Conversation } from "chatcells";
-import { bestFirst, directWith, exactMatch, faceOf, isMuted, isOwn, placeOf, summaryOf } from "chatcells/ui";
+import { authorOf, bestFirst, directWith, exactMatch, faceOf, isMuted, isOwn, placeOf, summaryOf } from "chatcells/ui";
 import { loadAllConversations } from "./all-conversations.ts";
 import { h, icon, iconButton, setText, spoken } from "./dom.ts";
 import { draft } from "./drafts.ts";
 import { MessageSearch, OWN_MENTIONS } from "./message-search.ts";
+import { describeGone } from "./message-view.ts";
 import { avatar, describeTyping, nameOf, presenceDot, senderName } from "./people.ts";
 import { type Choice, choicesFor, knownPeople, showChoice } from "./people-picker.ts";
 import { goTo, hrefOf } from "./place.ts";
@@ -178,7 +179,7 @@ export class ConversationList {
     const time = conversation.last && briefly(conversation.last.ts, Date.now());
     const muted = isMuted(conversation);
     const userId = this.#field.value.trim() !== "" && conversation.with !== undefined && displayName(conversation.with) !== conversation.with && conversation.with;
-    const from = [conversation, userId, current, begun, typing, dot === undefined, time, muted, appearance([conversation.with ?? conversation.other, conversation.last?.from])];
+    const from = [conversation, userId, current, begun, typing, dot === undefined, time, muted, appearance([conversation.with ?? conversation.other, authorOf(conversation.last)])];
 
     let entry = this.#entries.get(place);
     if (entry?.from.every((part, index) => part === from[index])) return entry.element;
@@ -260,7 +261,7 @@ function unreadBadge(unread: number): HTMLElement | "" {
 function preview({ kind, last }: Conversation, begun: string, user: string | undefined): (Node | string)[] {
   if (begun !== "") return [h("span", { class: "draft" }, "Draft: "), begun.slice(0, PREVIEW_LEN_MAX)];
   if (last === undefined) return ["No messages yet"];
-  if (last.deleted) return ["Message deleted"];
+  if (last.deleted) return [describeGone(last)];
   const from = isOwn(last, user) || (kind === "group" && !last.system) ? `${senderName(last, user)}: ` : "";
   return [from + summaryOf(last.body).slice(0, PREVIEW_LEN_MAX)];
 }

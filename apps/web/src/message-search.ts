@@ -123,7 +123,8 @@ export class MessageSearch {
       this.#show(row, matches ? message : undefined);
     }
     const { length } = this.#rows.filter(({ element }) => !element.hidden);
-    setText(this.#status, this.#note ?? `${length || "No"} ${length === 1 ? "message" : "messages"} found${this.#more.hidden ? "" : " so far"}`);
+    const count = `${length || "No"} ${length === 1 ? "message" : "messages"} found${this.#more.hidden ? "" : " so far"}`;
+    setText(this.#status, this.#note ?? (this.#results?.isIncomplete ? `${count}. Some older messages could not be searched.` : count));
   }
 
   /** After an edit, by the server's rules. */

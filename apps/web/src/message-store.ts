@@ -114,7 +114,7 @@ export class MessageStore {
     const { byCseq, wanted } = this.#copiesOf(conv);
     const before = byCseq.get(cseq)?.message;
     // Views redraw what is another object.
-    const looks = (one: Message | undefined): string => JSON.stringify([one?.rev, one?.deleted, one?.reactions, one?.counts, one?.meta, one?.replies, one?.state]);
+    const looks = (one: Message | undefined): string => JSON.stringify([one?.rev, one?.deleted, one?.lost, one?.reactions, one?.counts, one?.meta, one?.replies, one?.state]);
     byCseq.set(cseq, { message: looks(before) === looks(message) ? before : message, isStale: false });
     wanted.delete(cseq);
     this.#expireAt(message?.exp);
@@ -186,7 +186,7 @@ export class MessageStore {
     const [first, last] = [defined(cseqs[0]), defined(cseqs.at(-1))];
     try {
       const { messages, more } = await this.#chat.history(conv, { after: first - 1 }, last - first + 1);
-      // A page of large messages ends early. The rest stays wanted.
+      // A page ends early after large messages, or before history that cannot be read. The rest stays wanted.
       const upto = more ? (messages.at(-1)?.cseq ?? last) : last;
       for (const cseq of cseqs.filter((cseq) => cseq <= upto)) this.#put(conv, cseq, messages.find((message) => message.cseq === cseq));
     } catch (error) {

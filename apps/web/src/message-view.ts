@@ -1,7 +1,7 @@
 /** One message: its bubble, how far it has got, its reactions and the button for everything that can be done with it. */
 import { bodyMentions } from "chatcells";
 import type { ClientMessage as Message, MessageState } from "chatcells";
-import { attachmentsOf, describeUnsent, directWith, isOwn, isReadable, linkPreviewOf, reactionTotals, type Row, summaryOf, textOf } from "chatcells/ui";
+import { attachmentsOf, authorOf, describeUnsent, directWith, isOwn, isReadable, linkPreviewOf, reactionTotals, type Row, summaryOf, textOf } from "chatcells/ui";
 import type { Attachments } from "./attachments.ts";
 import { h, icon, spoken } from "./dom.ts";
 import { avatar, senderName, tint } from "./people.ts";
@@ -39,7 +39,7 @@ const STATE_NAMES: Record<MessageState, string> = {
 
 /** A text that changes whenever the same message looks different. */
 export function looksOf(message: Message, quoted: Message | undefined, around: Surroundings): string {
-  const users = [message.from, quoted?.from, ...bodyMentions(message.body), ...Object.values(message.reactions).flat()];
+  const users = [authorOf(message), authorOf(quoted), ...bodyMentions(message.body), ...Object.values(message.reactions).flat()];
   return `${appearance(users)} ${around.isGroup} ${around.replies(message)} ${around.isPinned(message)}`;
 }
 
@@ -70,7 +70,7 @@ export function showMessage(
   const bubble = h(
     "div",
     { class: files?.widthPx ? "bubble media" : "bubble" },
-    h("span", { class: isNamed ? `sender ${tint(message.from)}` : "spoken", dir: "auto", title: isNamed && message.from }, senderName(message, around.user)),
+    !message.lost && h("span", { class: isNamed ? `sender ${tint(message.from)}` : "spoken", dir: "auto", title: isNamed && message.from }, senderName(message, around.user)),
     message.re !== undefined && message.re !== around.thread && !message.deleted && quote(message.re, quoted, around),
     ...(files?.elements ?? []),
     linkPreview(message),
@@ -87,9 +87,15 @@ export function showMessage(
   );
 }
 
+/** What stands in place of a `deleted` message's text. */
+export function describeGone({ lost }: Message): string {
+  return lost ? "Message lost on the server" : "Message deleted";
+}
+
 /** The details float at the end of the last line, or below it when there is no room. */
-function text({ body, deleted, streaming }: Message, details: HTMLElement): HTMLElement {
-  if (deleted) return h("div", { class: "text gone" }, "Message deleted", details);
+function text(message: Message, details: HTMLElement): HTMLElement {
+  const { body, deleted, streaming } = message;
+  if (deleted) return h("div", { class: "text gone" }, describeGone(message), details);
   const text = textOf(body);
   const kind = !isReadable(body) ? "text data" : text === "" ? "text bare" : isEmojiOnly(text) ? "text emoji" : "text";
   const mentioned = bodyMentions(body).flatMap((user) => [user, displayName(user)]);
@@ -116,7 +122,8 @@ function details(message: Message, mine: boolean, isPinned: boolean): HTMLElemen
     { class: "details" },
     isPinned && h("span", { class: "state", title: "Pinned" }, icon("pin"), spoken("Pinned")),
     message.rev > 0 && !message.deleted && !message.streamed && "edited ",
-    h("time", { datetime: new Date(message.ts).toISOString(), title: exactly(message.ts) }, timeOfDay(message.ts)),
+    message.lost && "about ",
+    h("time", { datetime: new Date(message.ts).toISOString(), title: !message.lost && exactly(message.ts) }, timeOfDay(message.ts)),
     mine && !message.deleted && h("span", { class: "state", title: STATE_NAMES[message.state] }, icon(message.state), spoken(STATE_NAMES[message.state])),
   );
 }
@@ -130,12 +137,12 @@ function threadLink(message: Message, around: Surroundings): HTMLElement[] {
 
 /** What a message answers; a click goes there. */
 function quote(cseq: number, quoted: Message | undefined, around: Surroundings): HTMLElement {
-  const words = quoted === undefined ? "An earlier message" : quoted.deleted ? "Message deleted" : summaryOf(quoted.body);
+  const words = quoted === undefined ? "An earlier message" : quoted.deleted ? describeGone(quoted) : summaryOf(quoted.body);
   return h(
     "button",
     { type: "button", class: "quote", tabindex: -1, onclick: () => around.jumpTo(cseq) },
     spoken("Answers"),
-    quoted && h("b", { dir: "auto" }, senderName(quoted, around.user)),
+    quoted && !quoted.lost && h("b", { dir: "auto" }, senderName(quoted, around.user)),
     h("span", { dir: "auto" }, words),
   );
 }

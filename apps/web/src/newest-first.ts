@@ -4,7 +4,7 @@
  * One search of all conversations settles a rare word. For a frequent one, each conversation is asked on its own, and only while it can
  * still have a newer hit than those that are about to be shown.
  */
-import type { ChatClient, ClientConversation, FoundMessage, SearchQuery } from "chatcells";
+import type { ChatClient, ClientConversation, FoundMessage, SearchPage, SearchQuery } from "chatcells";
 import { loadAllConversations } from "./all-conversations.ts";
 
 /** Up to this many hits are taken from the search of all conversations. It is the server's limit for a page. */
@@ -34,6 +34,7 @@ export class NewestFirst {
   readonly #waiting: Hit[] = [];
   /** The conversations that may have further hits. `undefined` before the first request. */
   #sources: Set<Source> | undefined;
+  #isIncomplete = false;
 
   /** `receive` gets the messages of every response. */
   constructor(chat: ChatClient, query: SearchQuery, receive: (messages: readonly FoundMessage[]) => void) {
@@ -44,6 +45,11 @@ export class NewestFirst {
 
   get hasMore(): boolean {
     return this.#waiting.length > 0 || this.#sources?.size !== 0;
+  }
+
+  /** Some response has skipped old history that cannot be read. */
+  get isIncomplete(): boolean {
+    return this.#isIncomplete;
   }
 
   /** After a failure, another call continues. */
@@ -64,8 +70,7 @@ export class NewestFirst {
     const found: FoundMessage[] = [];
     let cursor: string | undefined;
     do {
-      const { messages, next } = await this.#chat.search({ ...this.#query, cursor, limit: RARE_LEN_MAX });
-      this.#take(messages);
+      const { messages, next } = await this.#search({ cursor, limit: RARE_LEN_MAX });
       found.push(...messages);
       cursor = next ?? undefined;
     } while (cursor !== undefined && found.length < RARE_LEN_MAX);
@@ -78,8 +83,7 @@ export class NewestFirst {
 
   async #advance(source: Source, limit: number): Promise<void> {
     try {
-      const { messages, next } = await this.#chat.search({ ...this.#query, conv: source.conv, cursor: source.cursor, limit });
-      this.#take(messages);
+      const { messages, next } = await this.#search({ conv: source.conv, cursor: source.cursor, limit });
       source.cursor = next ?? undefined;
       source.bound = messages.at(-1)?.ts ?? source.bound;
       if (next !== null) return;
@@ -88,6 +92,13 @@ export class NewestFirst {
       if ((error as { code?: number }).code !== 404) throw error;
     }
     this.#sources?.delete(source);
+  }
+
+  async #search(position: SearchQuery): Promise<SearchPage> {
+    const page = await this.#chat.search({ ...this.#query, ...position });
+    this.#isIncomplete ||= !!page.incomplete;
+    this.#take(page.messages);
+    return page;
   }
 
   #take(messages: readonly FoundMessage[]): void {

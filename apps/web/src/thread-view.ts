@@ -73,7 +73,7 @@ export class ThreadView {
       const replies = await this.#chat.thread(this.#place, this.root, { signal: this.#closing.signal });
       storeOf(this.#chat).add(replies);
       this.#found = replies.map(({ cseq }) => cseq);
-      this.#problem = undefined;
+      this.#problem = replies.incomplete && "Some older replies may be missing.";
     } catch (error) {
       this.#problem = describeFailure("load all replies", error);
     }

@@ -267,14 +267,15 @@ function isString(value) {
 }
 
 // src/message.ts
-function messageView({ from, ts, cseq, body, rev, system }, ...children) {
+function messageView({ from, ts, cseq, body, rev, system, lost }, ...children) {
   const text = body === void 0 ? void 0 : bodyText(body);
-  const marks = [system && badge("System"), body !== void 0 && !!rev && badge("Edited")];
+  const marks = [lost ? badge("Lost") : system && badge("System"), body !== void 0 && !!rev && badge("Edited")];
+  const absence = lost ? "The message was lost on the server. Its time is approximate." : "The message was deleted or has expired.";
   return h(
     "div",
     { class: "message stack" },
-    h("p", { class: "byline" }, userLink(from), time(ts), h("span", {}, `Message ${cseq}`), ...marks),
-    body === void 0 && h("p", { class: "muted" }, "The message was deleted or has expired."),
+    h("p", { class: "byline" }, !lost && userLink(from), time(ts), h("span", {}, `Message ${cseq}`), ...marks),
+    body === void 0 && h("p", { class: "muted" }, absence),
     !!text && h("p", { class: "text", dir: "auto" }, text),
     // An application can show any field of a body to its users.
     body !== void 0 && typeof body !== "string" && h("details", { open: !text }, h("summary", {}, "Whole body"), json(body)),
@@ -292,11 +293,16 @@ async function paged({ fetch: fetch2, render, list, frame = list, ifEmpty, order
   async function load() {
     const items = [];
     let next = cursor;
-    do {
-      const page = await fetch2(next);
-      items.push(...page.items);
-      next = page.next ?? void 0;
-    } while (next !== void 0 && items.length < PAGE_LEN);
+    try {
+      do {
+        const page = await fetch2(next);
+        items.push(...page.items);
+        next = page.next ?? void 0;
+      } while (next !== void 0 && items.length < PAGE_LEN);
+    } catch (error) {
+      if (items.length === 0) throw error;
+      problem.append(failure(error));
+    }
     cursor = next;
     more.hidden = next === void 0;
     const elements = (order ? items.sort(order) : items).map(render);

@@ -110,3 +110,11 @@ def test_a_search_keeps_its_filters_and_continues_after_an_empty_page(connect, s
     server.replies = [Reply(200, {"msgs": [], "next": "x"}), Reply(200, {"msgs": [{"cseq": 1}], "next": None})]
     assert list(connect(server.url).iter_search_user("bob", "a&b", sender="alice")) == [{"cseq": 1}]
     assert server.requests[1].path == "/v1/users/bob/search?q=a%26b&cursor=x&limit=100&from=alice"
+
+
+@pytest.mark.parametrize("method", ["iter_search_user", "iter_search_conversation"])
+def test_a_search_reports_an_incomplete_page_also_an_empty_one(connect, server, method):
+    server.replies = [Reply(200, {"msgs": [], "next": "x", "incomplete": True}), Reply(200, {"msgs": [{"cseq": 1}], "next": None})]
+    calls = []
+    found = list(getattr(connect(server.url), method)("id", "a", on_incomplete=lambda: calls.append(True)))
+    assert (found, calls) == ([{"cseq": 1}], [True])

@@ -86,7 +86,12 @@ export interface SearchPage {
   readonly messages: readonly FoundMessage[];
   /** The `cursor` of the next page, or null on the last. */
   readonly next: string | null;
+  /** This page has skipped old history that cannot be read, so matches may be missing. Other pages of the query need not have the flag. */
+  readonly incomplete?: true;
 }
+
+/** A thread's replies, oldest first. With `incomplete`, some may be missing, because old history cannot be read. */
+export type Replies = readonly FoundMessage[] & { readonly incomplete?: true };
 
 /** `before` and `after` exclude the given `cseq`, and `around` includes it. */
 export type HistoryPosition = { readonly around: number } | { readonly before: number } | { readonly after: number };
@@ -94,7 +99,7 @@ export type HistoryPosition = { readonly around: number } | { readonly before: n
 export interface HistoryPage {
   /** Ascending. */
   readonly messages: readonly FoundMessage[];
-  /** Further messages exist in the requested direction; with `around`, in either. */
+  /** Further messages exist in the requested direction; with `around`, in either. A page can be short and still have it. */
   readonly more: boolean;
 }
 

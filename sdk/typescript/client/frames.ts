@@ -19,6 +19,7 @@ export interface WireMessage {
   /** The totals, once `reacts` is incomplete. */
   readonly counts?: Record<string, number> | null;
   readonly system?: boolean | null;
+  readonly lost?: boolean | null;
   readonly streaming?: boolean | null;
   readonly streamed?: boolean | null;
   readonly meta?: unknown;
@@ -181,7 +182,7 @@ export type Answer =
   | { readonly t: "profiles"; readonly id: number; readonly profiles: readonly WireProfile[] }
   | { readonly t: "upload"; readonly id: number; readonly conv: string; readonly file: string; readonly url: string }
   | { readonly t: "file"; readonly id: number; readonly name: string; readonly size: number; readonly type: string; readonly url: string; readonly exp: number }
-  | { readonly t: "found"; readonly id: number; readonly msgs: readonly WireMessage[]; readonly next?: string | null }
+  | { readonly t: "found"; readonly id: number; readonly msgs: readonly WireMessage[]; readonly next?: string | null; readonly incomplete?: boolean | null }
   | { readonly t: "pong"; readonly id: number }
   | { readonly t: "pres"; readonly id?: number | null; readonly users: readonly Presence[] };
 

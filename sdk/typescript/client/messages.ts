@@ -12,7 +12,7 @@ export type Placed = ClientMessage & {
 
 /** `ahead`: {@link Archive.ahead}. */
 export function placed(wire: WireMessage, state: MessageState, ahead: number): Placed {
-  const { cseq, from, ts, mid, re, rev, deleted, hidden, exp, reacts, counts, system, replies, streaming, streamed, meta } = wire;
+  const { cseq, from, ts, mid, re, rev, deleted, hidden, exp, reacts, counts, system, lost, replies, streaming, streamed, meta } = wire;
   return {
     ...(mid && { mid }),
     cseq,
@@ -25,6 +25,7 @@ export function placed(wire: WireMessage, state: MessageState, ahead: number): P
     ...(exp && { exp: exp + ahead }),
     ...(hidden && { hidden }),
     ...(system && { system }),
+    ...(lost && { lost }),
     ...(replies && { replies }),
     ...(streaming && { streaming }),
     ...(streamed && { streamed }),

@@ -12,7 +12,7 @@ import { isUnused, type Remote, refused } from "./remote.ts";
 import { history, search, thread } from "./search.ts";
 import type { State } from "./state.ts";
 import { Transients } from "./transient.ts";
-import type { AbortOptions, ChatClient, ClientConversation, ClientMessage, ConversationQuery, DeviceRegistration, Download, FoundConversations, FoundMessage, HistoryPage, HistoryPosition, Member, Profile, PushOptions, PushSubscriptionData, Refusal, SearchPage, SearchQuery, UploadedFile, UploadOptions, ViewedRoom } from "./types.ts";
+import type { AbortOptions, ChatClient, ClientConversation, ClientMessage, ConversationQuery, DeviceRegistration, Download, FoundConversations, HistoryPage, HistoryPosition, Member, Profile, PushOptions, PushSubscriptionData, Refusal, Replies, SearchPage, SearchQuery, UploadedFile, UploadOptions, ViewedRoom } from "./types.ts";
 
 /** The server's limit for one `profiles` command. */
 const PROFILES_MAX = 50;
@@ -252,7 +252,7 @@ export class Online implements OnlineCalls {
     return search(this.#remote, { ...query, conv: query.conv && (await this.#id(query.conv)) });
   }
 
-  async thread(conv: string, cseq: number, { signal }: AbortOptions = {}): Promise<readonly FoundMessage[]> {
+  async thread(conv: string, cseq: number, { signal }: AbortOptions = {}): Promise<Replies> {
     return thread(this.#remote, await this.#id(conv), cseq, signal);
   }
 

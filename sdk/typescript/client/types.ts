@@ -4,7 +4,7 @@
  * All data here is a snapshot: never changed in place, replaced when something happened.
  */
 import type { ClientConversation, ConversationQuery, FoundConversations, NotifyLevel } from "./conversations.ts";
-import type { AbortOptions, DeviceRegistration, Download, FoundMessage, GroupNotice, HistoryPage, HistoryPosition, PushOptions, SearchPage, SearchQuery, SendOptions, UploadedFile, UploadOptions, UploadProgress } from "./content.ts";
+import type { AbortOptions, DeviceRegistration, Download, GroupNotice, HistoryPage, HistoryPosition, PushOptions, Replies, SearchPage, SearchQuery, SendOptions, UploadedFile, UploadOptions, UploadProgress } from "./content.ts";
 import type { ViewedRoom } from "./room-types.ts";
 
 export type * from "./content.ts";
@@ -64,6 +64,8 @@ export interface ClientMessage {
   readonly error?: string;
   /** The application's backend posted it. `from` can be any ID, and no client can edit it. */
   readonly system?: true;
+  /** A placeholder for a message that the server has lost. It is `deleted` and `system`, `from` is no user, and `ts` is approximate. */
+  readonly lost?: true;
 }
 
 /** What the application's backend has published about a user. Every user has one; `rev` is 0 until it is first set. */
@@ -433,7 +435,7 @@ export interface ChatClient {
   /** Fetches one page of matching messages. Requires the feature `search`. */
   search(query: SearchQuery): Promise<SearchPage>;
   /** Fetches all replies to a message, oldest first, up to 20,000. Requires the feature `search`. */
-  thread(conv: string, cseq: number, options?: AbortOptions): Promise<readonly FoundMessage[]>;
+  thread(conv: string, cseq: number, options?: AbortOptions): Promise<Replies>;
   /** Fetches up to `limit` messages (50 by default, at most 100) from anywhere in a conversation, without adding them to {@link messages}. */
   history(conv: string, at: HistoryPosition, limit?: number): Promise<HistoryPage>;
 

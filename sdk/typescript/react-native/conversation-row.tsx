@@ -6,7 +6,7 @@ import { isMuted, isOwn } from "../ui/people.ts";
 import { useUi } from "./context.ts";
 import { Icon, Label } from "./controls.tsx";
 import { briefly } from "./time.ts";
-import { lineOf, senderOf, titleOf, type Voice } from "./words.ts";
+import { lineOf, signedLineOf, titleOf, type Voice } from "./words.ts";
 
 const COUNT_SHOWN_MAX = 99;
 
@@ -24,8 +24,8 @@ export function ConversationRow({ conversation, voice, avatar, typing = [], onPr
   const { last, unread, mentions, marked, kind } = conversation;
   const muted = isMuted(conversation);
   const title = titleOf(conversation, voice);
-  const sender = last && (kind === "group" || last.system || isOwn(last, voice.user)) ? `${senderOf(last, voice)}: ` : "";
-  const line = typing.length > 0 ? strings.typing(typing.map(voice.nameOf)) : last ? sender + lineOf(last, strings) : "";
+  const lastLine = last && (kind === "group" || last.system || isOwn(last, voice.user) ? signedLineOf(last, voice) : lineOf(last, strings));
+  const line = typing.length > 0 ? strings.typing(typing.map(voice.nameOf)) : (lastLine ?? "");
   const isFailed = last?.state === "failed";
   const time = last && briefly(last.ts, strings);
   const count = unread > 0 ? strings.unreadCount(unread) : marked && strings.markedUnread;

@@ -12,6 +12,7 @@ import { PagerStatus } from "./pager-status.tsx";
 
 /** The messages that are shown before it. Few enough that it is on the first screen. */
 const BEFORE = 2;
+const PAGE_LEN = 50;
 
 export interface ExcerptProps extends Pick<MessageHandlers, "onOpenThread"> {
   readonly conv: string;
@@ -28,10 +29,13 @@ function Pages({ conv, cseq, onOpenThread }: ExcerptProps): ReactElement {
   const load = useMemo(() => {
     let after = Math.max(0, cseq - BEFORE - 1);
     return async (): Promise<boolean> => {
-      const page = await chat.history(conv, { after });
-      after = page.messages.at(-1)?.cseq ?? after;
-      add(page.messages);
-      return page.more && page.messages.length > 0;
+      for (;;) {
+        const { messages, more } = await chat.history(conv, { after }, PAGE_LEN);
+        // An empty page had only hidden or expired messages.
+        after = messages.at(-1)?.cseq ?? after + PAGE_LEN;
+        add(messages);
+        if (messages.length > 0 || !more) return more;
+      }
     };
   }, [chat, conv, cseq, add]);
   const pager = usePager(load);

@@ -16,7 +16,7 @@ import { LinkPreviewCard } from "./link-preview.tsx";
 import { type MessageHandlers, messageMenu } from "./message-menu.tsx";
 import { RichText } from "./rich-text.tsx";
 import { timeOfDay } from "./time.ts";
-import { lineOf, senderOf } from "./words.ts";
+import { lineOf, senderOf, signedLineOf } from "./words.ts";
 
 export interface MessageBubbleProps extends MessageHandlers {
   readonly conv: string;
@@ -33,18 +33,19 @@ export const MessageBubble = memo(function MessageBubble(props: MessageBubblePro
   const { conv, message, isFirst, isInGroup, quoted, isMarked, onOpenThread } = props;
   const [chat, ui, voice] = [useChat(), useUi(), useVoice()];
   const { theme, strings } = ui;
-  const { body, deleted, cseq, re, replies, state, streaming, meta } = message;
+  const { body, deleted, lost, cseq, re, replies, state, streaming, meta } = message;
   const isMine = isOwn(message, chat.user);
   const [text, files] = deleted ? ["", []] : [textOf(body), attachmentsOf(body)];
-  const sender = senderOf(message, voice);
-  const time = (message.rev > 0 && !deleted && !message.streamed ? `${strings.edited} ` : "") + timeOfDay(message.ts, strings);
+  const sender = !lost && senderOf(message, voice);
+  const clock = timeOfDay(message.ts, strings);
+  const time = (message.rev > 0 && !deleted && !message.streamed ? `${strings.edited} ` : "") + (lost ? strings.approximately(clock) : clock);
   const details = [strings.messageActions, sender, time, streaming && strings.streaming, message.exp && strings.disappears, isMine && strings.states[state]];
   const openMenu = (): void => ui.showSheet(messageMenu(chat, ui, conv, message, props));
   const look = { backgroundColor: isMine ? theme.ownBubble : theme.bubble, borderRadius: theme.radius };
   return (
     <View testID="message" style={[styles.row, { alignItems: isMine ? "flex-end" : "flex-start", paddingTop: isFirst ? 8 : 2 }]}>
       <Pressable accessible={false} tabIndex={-1} onLongPress={openMenu} style={[styles.bubble, look, isMarked && { borderWidth: 2, borderColor: theme.accent }]}>
-        {(message.system || (isInGroup && isFirst && !isMine)) && (
+        {!lost && (message.system || (isInGroup && isFirst && !isMine)) && (
           <Label bold scale={0.85} numberOfLines={1} color={message.system ? theme.muted : theme.tints[tintOf(message.from)]}>
             {sender}
           </Label>
@@ -52,7 +53,7 @@ export const MessageBubble = memo(function MessageBubble(props: MessageBubblePro
         {quoted !== undefined && re !== undefined && !deleted && (
           <Pressable role="button" disabled={!onOpenThread} onPress={() => onOpenThread?.(re)} onLongPress={openMenu} style={[styles.quote, { borderColor: theme.accent }]}>
             <Label scale={0.85} numberOfLines={2} color={theme.muted}>
-              {quoted ? `${senderOf(quoted, voice)}: ${lineOf(quoted, strings)}` : strings.earlierMessage}
+              {quoted ? signedLineOf(quoted, voice) : strings.earlierMessage}
             </Label>
           </Pressable>
         )}
@@ -65,7 +66,7 @@ export const MessageBubble = memo(function MessageBubble(props: MessageBubblePro
           <View style={styles.text} aria-busy={streaming}>
             {deleted && (
               <Label color={theme.muted} style={styles.deleted}>
-                {strings.deleted}
+                {lineOf(message, strings)}
               </Label>
             )}
             {text !== "" && <RichText text={text} mentioned={bodyMentions(body).flatMap((user) => [user, voice.nameOf(user)])} />}

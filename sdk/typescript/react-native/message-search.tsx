@@ -8,7 +8,7 @@ import { Field, Hint, Label } from "./controls.tsx";
 import { useIsLive, usePager, useVoice } from "./hooks.ts";
 import { PagerStatus } from "./pager-status.tsx";
 import { briefly } from "./time.ts";
-import { lineOf, senderOf, titleOf } from "./words.ts";
+import { signedLineOf, titleOf } from "./words.ts";
 
 const TYPING_PAUSE_MS = 300;
 /** At four bytes a character, it fits the server's 256 bytes. */
@@ -40,14 +40,16 @@ export function MessageSearch({ conv, onOpen }: MessageSearchProps): ReactElemen
 function Results({ conv, query, onOpen }: MessageSearchProps & { query: string }): ReactElement {
   const [chat, { strings }] = [useChat(), useUi()];
   const [found, setFound] = useState<readonly FoundMessage[]>([]);
+  const [isIncomplete, setIncomplete] = useState(false);
   const load = useMemo(() => {
     let cursor: string | undefined;
     return async (): Promise<boolean> => {
-      const { messages, next } = await chat.search({ conv, q: query, cursor });
+      const { messages, next, incomplete } = await chat.search({ conv, q: query, cursor });
       // A result can be in a conversation that is not listed yet.
       await Promise.all([...new Set(messages.map((one) => one.conv))].map((id) => chat.conversation(id) ?? chat.loadConversation(id)));
       cursor = next ?? undefined;
       setFound((before) => [...before, ...messages]);
+      if (incomplete) setIncomplete(true);
       return next !== null;
     };
   }, [chat, conv, query]);
@@ -63,7 +65,12 @@ function Results({ conv, query, onOpen }: MessageSearchProps & { query: string }
       keyboardShouldPersistTaps="handled"
       onEndReached={loadMore}
       ListEmptyComponent={pager.state === "done" ? <Hint>{strings.noResults}</Hint> : undefined}
-      ListFooterComponent={<PagerStatus pager={pager} />}
+      ListFooterComponent={
+        <>
+          <PagerStatus pager={pager} />
+          {isIncomplete && <Hint>{strings.resultsIncomplete}</Hint>}
+        </>
+      }
     />
   );
 }
@@ -81,7 +88,7 @@ function Result({ message, onOpen }: Pick<MessageSearchProps, "onOpen"> & { mess
         </Label>
       </View>
       <Label scale={0.92} color={theme.muted} numberOfLines={2}>
-        {senderOf(message, voice)}: {lineOf(message, strings)}
+        {signedLineOf(message, voice)}
       </Label>
     </Pressable>
   );

@@ -1,6 +1,7 @@
 /** The top of the conversation list as one stored value. An app shows it at once, however long the whole store takes to load. */
 import type { ClientConversation, ClientMessage } from "../client/types.ts";
 import { attachmentsOf, textOf } from "../ui/body.ts";
+import { authorOf } from "../ui/people.ts";
 import { topicOf } from "../ui/place.ts";
 
 /** More than a tablet shows. */
@@ -23,7 +24,7 @@ export function topOf(conversations: readonly ClientConversation[]): ClientConve
 }
 
 export function previewOf(user: string | undefined, top: readonly ClientConversation[], nameOf: (user: string) => string): Preview {
-  const users = new Set(top.flatMap((row) => row.with ?? row.other ?? row.last?.from ?? []));
+  const users = new Set(top.flatMap((row) => row.with ?? row.other ?? authorOf(row.last) ?? []));
   // A message with a timer may have expired by the next start.
   const conversations = top.map(({ last, data, timers: _, ...row }) => ({ ...row, ...titleOnly({ ...row, data }), ...(last && !last.exp && { last: shortened(last) }) }));
   return { user, conversations, names: [...users].map((one) => [one, nameOf(one)]) };

@@ -51,6 +51,8 @@ export const english = {
   unsent: (error: string | undefined, files: readonly Attachment[]): string => describeUnsent(error, files),
   uploading: (percent: number): string => `Uploading: ${percent}%`,
   deleted: "This message was deleted",
+  lost: "This message was lost on the server",
+  approximately: (time: string): string => `about ${time}`,
   edited: "edited",
   streaming: "Still being written",
   disappears: "Disappears",
@@ -97,6 +99,8 @@ export const english = {
   search: "Search messages",
   searchOffline: "Search needs a connection.",
   noResults: "No messages match.",
+  resultsIncomplete: "Some older messages could not be searched, so results may be missing.",
+  repliesIncomplete: "Some older replies may be missing.",
 
   roles: { owner: "Owner", admin: "Admin", member: "" } as Record<Member["role"], string>,
   membersHidden: "Only admins can see who is in this group.",

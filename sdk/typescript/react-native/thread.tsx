@@ -6,6 +6,7 @@ import { useChat, useConversation, useMessages } from "../react/index.ts";
 import { arrange, type Row } from "../ui/arrange.ts";
 import { Composer, type ComposerExtensions } from "./composer.tsx";
 import { useUi } from "./context.ts";
+import { Hint } from "./controls.tsx";
 import { useFetched } from "./fetched.ts";
 import { usePager } from "./hooks.ts";
 import { renderRow } from "./message-row.tsx";
@@ -25,10 +26,12 @@ function Replies({ conv, root, ...extensions }: ThreadProps): ReactElement {
   const [chat, { theme, strings }, { messages: loaded }, conversation] = [useChat(), useUi(), useMessages(conv), useConversation(conv)];
   const [fetched, add] = useFetched(conv);
   const [editing, setEditing] = useState<ClientMessage>();
+  const [isIncomplete, setIncomplete] = useState(false);
   const list = useRef<FlatList<Row>>(null);
   const load = useCallback(async (): Promise<boolean> => {
     const [first, replies] = await Promise.all([chat.loadMessage(conv, root), chat.thread(conv, root)]);
     add(first ? [first, ...replies] : replies);
+    setIncomplete(!!replies.incomplete);
     return false;
   }, [chat, conv, root, add]);
   const pager = usePager(load);
@@ -54,7 +57,12 @@ function Replies({ conv, root, ...extensions }: ThreadProps): ReactElement {
         keyboardShouldPersistTaps="handled"
         onContentSizeChange={() => loaded.at(-1)?.state === "sending" && list.current?.scrollToEnd({ animated: false })}
         contentContainerStyle={{ paddingBottom: 8 }}
-        ListFooterComponent={<PagerStatus pager={pager} />}
+        ListFooterComponent={
+          <>
+            <PagerStatus pager={pager} />
+            {isIncomplete && <Hint>{strings.repliesIncomplete}</Hint>}
+          </>
+        }
       />
       <Composer {...extensions} conv={conv} thread={root} editing={editing} onDone={() => setEditing(undefined)} />
     </View>

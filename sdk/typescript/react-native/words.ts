@@ -26,5 +26,11 @@ export function senderOf(message: ClientMessage, { user, nameOf, strings }: Voic
 const LINE_LEN_MAX = 200;
 
 export function lineOf(message: ClientMessage, strings: Strings): string {
+  if (message.lost) return strings.lost;
   return message.deleted ? strings.deleted : strings.summary(message.body).slice(0, LINE_LEN_MAX).replace(/\s+/g, " ");
+}
+
+/** The line after its sender's name. A lost message has no sender. */
+export function signedLineOf(message: ClientMessage, voice: Voice): string {
+  return (message.lost ? "" : `${senderOf(message, voice)}: `) + lineOf(message, voice.strings);
 }

@@ -226,8 +226,8 @@ export class ServerClient {
     return this.#get(["conversations", conv, "search"], query, options);
   }
 
-  async *iterSearchConversation(conv: string, filters: m.ConversationFilters, options?: CallOptions): AsyncGenerator<m.Message, void> {
-    for await (const { msgs } of pages((page) => this.searchConversation(conv, { ...filters, ...page }, options))) yield* msgs;
+  async *iterSearchConversation(conv: string, filters: m.ConversationFilters, options?: m.SearchOptions): AsyncGenerator<m.Message, void> {
+    yield* matches((page) => this.searchConversation(conv, { ...filters, ...page }, options), options);
   }
 
   /** Like `searchConversation`, over the messages that this user can see, one conversation after the other. */
@@ -235,8 +235,8 @@ export class ServerClient {
     return this.#get(["users", user, "search"], query, options);
   }
 
-  async *iterSearchUser(user: string, filters: m.SearchFilters, options?: CallOptions): AsyncGenerator<m.Message, void> {
-    for await (const { msgs } of pages((page) => this.searchUser(user, { ...filters, ...page }, options))) yield* msgs;
+  async *iterSearchUser(user: string, filters: m.SearchFilters, options?: m.SearchOptions): AsyncGenerator<m.Message, void> {
+    yield* matches((page) => this.searchUser(user, { ...filters, ...page }, options), options);
   }
 
   // Users
@@ -431,5 +431,12 @@ async function* pages<Page extends { next: string | null }>(request: (query: m.P
     const page = await request({ cursor, limit: PAGE_LEN_MAX });
     yield page;
     cursor = page.next ?? null;
+  }
+}
+
+async function* matches(request: (query: m.PageQuery) => Promise<m.SearchPage>, options: m.SearchOptions | undefined): AsyncGenerator<m.Message, void> {
+  for await (const { msgs, incomplete } of pages(request)) {
+    if (incomplete) options?.onIncomplete?.();
+    yield* msgs;
   }
 }

@@ -32,6 +32,8 @@ export interface Message {
   rev?: number;
   deleted?: true;
   hidden?: true;
+  /** A placeholder for a message that the server has lost. It is `deleted` and `system`, `from` is no user, and `ts` is approximate. */
+  lost?: true;
   system?: true;
   re?: number;
   reacts?: Record<string, string[]>;
@@ -135,6 +137,8 @@ export interface ConversationFilters extends SearchFilters {
 export interface SearchPage {
   msgs: Message[];
   next: string | null;
+  /** This page has skipped old history that cannot be read, so matches may be missing. */
+  incomplete?: true;
 }
 
 export interface Sent {
@@ -391,6 +395,11 @@ export type Verdict = { action: "allow"; push?: Push } | { action: "replace"; bo
 export interface CallOptions {
   /** Ends the call and its retries. */
   signal?: AbortSignal | undefined;
+}
+
+export interface SearchOptions extends CallOptions {
+  /** Called for each page that is `incomplete`, before its messages are yielded. */
+  onIncomplete?: (() => void) | undefined;
 }
 
 export interface WriteOptions extends CallOptions {

@@ -274,6 +274,15 @@ test("a search keeps its filters, and continues after an empty page", async (t) 
   assert.equal(requests[1]?.url, "/v1/users/bob/search?q=a%26b&from=alice&cursor=x&limit=100");
 });
 
+test("a search reports an incomplete page, also an empty one", async (t) => {
+  const replies = [reply({ msgs: [], next: "x", incomplete: true }), reply({ msgs: [{ cseq: 1 }], next: null })];
+  const { chat } = await scripted(t, [...replies, ...replies]);
+  const onIncomplete = t.mock.fn();
+  await all(chat.iterSearchUser("bob", { q: "a" }, { onIncomplete }));
+  await all(chat.iterSearchConversation("c", { q: "a" }, { onIncomplete }));
+  assert.equal(onIncomplete.mock.callCount(), 2);
+});
+
 const ANSWER = { from: "bot", to: { conv: "c" } };
 const placeholder = reply({ conv: "c", cseq: 7 });
 const accepted = reply({ at: 0 });

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bodyFiles, bodyMentions, bodyText, type Update } from "../client/index.ts";
+import { authorOf } from "../ui/people.ts";
 import { Bench, BOB, event, message, START, welcome } from "./bench.ts";
 import { GROUP, ScriptedServer, scripted } from "./scripted.ts";
 import { until } from "./until.ts";
@@ -133,4 +134,33 @@ test("the largest addition to a group leaves the earlier notices", () => {
   bench.say(...Array.from({ length: 255 }, (_, at) => event(13 + at, "member", { conv: GROUP, user: `u${at}`, op: "add", by: "anna", ts: START })));
   const notices = bench.state.archive.notices.list(GROUP);
   assert.deepEqual([notices.length, notices[0]?.kind], [256, "renamed"]);
+});
+
+test("a search and a thread are incomplete if any of their pages is", async (t) => {
+  const { client, server } = await scripted(t);
+  const pages: Record<string, object> = {
+    first: { msgs: [], next: "b", incomplete: true },
+    b: { msgs: [message(9, "bob", "nine")], next: "c" },
+    c: { msgs: [message(3, "bob", "three")], next: null },
+  };
+  server.respond = ({ cursor = "first" }) => ({ t: "found", ...pages[cursor] });
+  const results = [await client.search({ q: "e" }), await client.search({ q: "e", cursor: "c" }), await client.thread(BOB, 1)];
+  assert.deepEqual(results.map(({ incomplete }) => incomplete), [true, undefined, true]);
+});
+
+test("a lost message keeps its flag, and has no author", async (t) => {
+  const { client, server } = await scripted(t);
+  server.respond = () => ({ t: "page", msgs: [message(1, "(lost)", undefined, { deleted: true, system: true, lost: true }), message(2, "bob", "two")] });
+  const { messages } = await client.history(BOB, { after: 0 });
+  assert.deepEqual(messages.map((one) => [one.lost, authorOf(one)]), [[true, undefined], [undefined, "bob"]]);
+});
+
+test("short pages of hidden messages are continued up to the limit", async (t) => {
+  const { client, server } = await scripted(t);
+  server.respond = ({ before, after }) => {
+    const first = before ? before - 2 : after + 1;
+    return { t: "page", msgs: [first, first + 1].map((cseq) => message(cseq, "bob", undefined, { hidden: true })), more: true };
+  };
+  for (const at of [{ before: 20 }, { after: 20 }]) assert.deepEqual(await client.history(BOB, at, 4), { messages: [], more: true });
+  assert.deepEqual(server.commands.map(({ before, after, limit }) => [before ?? after, limit]), [[20, 4], [18, 2], [20, 4], [22, 2]]);
 });

@@ -18,6 +18,11 @@ export function isOwn({ from, system }: ClientMessage, user: string | undefined)
   return from === user && !system;
 }
 
+/** The user whose profile a message is shown with. A system message has none, and the `from` of a lost one is no user. */
+export function authorOf(message: ClientMessage | undefined): string | undefined {
+  return message?.system ? undefined : message?.from;
+}
+
 export function isMuted(conversation: ClientConversation | undefined): boolean {
   return (conversation?.mutedUntil ?? 0) > Date.now();
 }

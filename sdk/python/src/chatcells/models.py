@@ -49,7 +49,11 @@ Push = PushOverride | Literal[False]
 
 
 class Message(_From):
-    """Beyond 256 reactions, `reacts` has the first 256, and `counts` the total of each key."""
+    """Beyond 256 reactions, `reacts` has the first 256, and `counts` the total of each key.
+
+    `lost` marks a placeholder for a message that the server has lost. It is `deleted` and `system`, `from` is no user, and `ts` is
+    approximate.
+    """
 
     conv: str
     cseq: int
@@ -59,6 +63,7 @@ class Message(_From):
     rev: NotRequired[int]
     deleted: NotRequired[bool]
     hidden: NotRequired[bool]
+    lost: NotRequired[bool]
     system: NotRequired[bool]
     re: NotRequired[int]
     reacts: NotRequired[dict[str, list[str]]]
@@ -111,8 +116,11 @@ class MessagePage(TypedDict):
 
 
 class SearchPage(TypedDict):
+    """With `incomplete`, this page has skipped old history that cannot be read, so matches may be missing."""
+
     msgs: list[Message]
     next: str | None
+    incomplete: NotRequired[bool]
 
 
 class Reservation(TypedDict):

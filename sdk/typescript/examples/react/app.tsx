@@ -102,6 +102,7 @@ function Conversation({ conv }: { conv: string }): ReactElement {
 }
 
 function Bubble({ message, onSave }: { message: ClientMessage; onSave: (file: string) => void }): ReactElement {
+  if (message.lost) return <li>(lost on the server)</li>;
   return (
     <li>
       <b>{message.from}</b> {message.deleted ? "(deleted)" : bodyText(message.body)}{" "}

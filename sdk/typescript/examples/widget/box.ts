@@ -125,10 +125,10 @@ export class Box {
   #row(message: ClientMessage): HTMLLIElement {
     let row = this.#rows.get(message);
     if (row) return row;
-    const { from, ts, state, error, mid } = message;
+    const { from, ts, state, error, mid, lost } = message;
     const isMine = from === this.#chat.user;
     const details = make("small", {}, clock.format(ts), isMine ? ` · ${STATES[state]}${error ? `: ${error}` : ""}` : "");
-    const who = make("span", { className: "spoken" }, isMine ? "You: " : `${from}: `);
+    const who = make("span", { className: "spoken" }, lost ? "" : isMine ? "You: " : `${from}: `);
     row = make("li", { className: isMine ? "mine" : "" }, make("p", { dir: "auto" }, who, textOf(message)), details);
     if (state === "failed") row.append(make("button", { onclick: () => void this.#chat.retry(this.#conv, mid!) }, "Try again"));
     this.#rows.set(message, row);
@@ -153,7 +153,8 @@ export class Box {
   }
 }
 
-function textOf({ body, deleted }: ClientMessage): string {
+function textOf({ body, deleted, lost }: ClientMessage): string {
+  if (lost) return "Message lost on the server";
   if (deleted) return "Message deleted";
   return typeof body === "string" ? body : JSON.stringify(body);
 }

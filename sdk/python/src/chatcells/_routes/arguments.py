@@ -31,11 +31,13 @@ def recipient(conv: str | None, user: str | None) -> dict[str, str]:
     return present(conv=conv, user=user)
 
 
-def pages(field: str, request: Callable[[str | None], Call[Any]]) -> Flow[Any]:
+def pages(field: str, request: Callable[[str | None], Call[Any]], on_incomplete: Callable[[], object] | None = None) -> Flow[Any]:
     """Only a `next` of null ends a list. A page can be empty."""
     cursor = None
     while True:
         page = yield request(cursor)
+        if on_incomplete is not None and page.get("incomplete"):
+            on_incomplete()
         for value in page[field]:
             yield Item(value)
         if (cursor := page["next"]) is None:

@@ -1,5 +1,6 @@
 """The routes that search messages."""
 
+from collections.abc import Callable
 from functools import partial
 
 from .. import models as m
@@ -27,10 +28,18 @@ class SearchRoutes:
 
     @flow
     def iter_search_conversation(
-        self, conv: str, q: str | None = None, *, sender: str | None = None, mentions: str | None = None, re: int | None = None
+        self,
+        conv: str,
+        q: str | None = None,
+        *,
+        sender: str | None = None,
+        mentions: str | None = None,
+        re: int | None = None,
+        on_incomplete: Callable[[], object] | None = None,
     ) -> Flow[m.Message]:
+        """Calls `on_incomplete` for each page that is `incomplete`, before it yields that page's messages. The call is not awaited."""
         search = partial(SearchRoutes.search_conversation, self, conv, q, sender=sender, mentions=mentions, re=re, limit=PAGE_LEN_MAX)
-        return pages("msgs", lambda cursor: search(cursor=cursor))
+        return pages("msgs", lambda cursor: search(cursor=cursor), on_incomplete)
 
     @route
     def search_user(
@@ -49,7 +58,13 @@ class SearchRoutes:
 
     @flow
     def iter_search_user(
-        self, user: str, q: str | None = None, *, sender: str | None = None, mentions: str | None = None
+        self,
+        user: str,
+        q: str | None = None,
+        *,
+        sender: str | None = None,
+        mentions: str | None = None,
+        on_incomplete: Callable[[], object] | None = None,
     ) -> Flow[m.Message]:
         search = partial(SearchRoutes.search_user, self, user, q, sender=sender, mentions=mentions, limit=PAGE_LEN_MAX)
-        return pages("msgs", lambda cursor: search(cursor=cursor))
+        return pages("msgs", lambda cursor: search(cursor=cursor), on_incomplete)

@@ -49,6 +49,8 @@ public data class Message(
     @Transient val state: MessageState = MessageState.SENT,
     /** Why the message is [MessageState.FAILED]. */
     @Transient val error: String? = null,
+    /** A placeholder for a message that the server has lost. It is [deleted] and [system], [from] is no user, and [ts] is approximate. */
+    val lost: Boolean = false,
 ) {
     /** The stored form. A conversation's newest messages are written again with each new one, so each is encoded only once. */
     @Transient internal var encoded: String? = null
@@ -104,7 +106,19 @@ public sealed class HistoryPosition(internal val field: Pair<String, Long?>) {
 
 /** Newest first within each conversation. [next] is the cursor of the next page, and null on the last. */
 @Serializable
-public data class SearchPage(@SerialName("msgs") val messages: List<Message>, val next: String? = null)
+public data class SearchPage(
+    @SerialName("msgs") val messages: List<Message>,
+    val next: String? = null,
+    /** This page has skipped old history that cannot be read, so matches may be missing. Other pages need not have the flag. */
+    val incomplete: Boolean = false,
+)
+
+/** A thread's replies, oldest first. With [incomplete], some may be missing, because old history cannot be read. */
+public class Replies internal constructor(private val messages: List<Message>, public val incomplete: Boolean) : AbstractList<Message>() {
+    override val size: Int get() = messages.size
+
+    override fun get(index: Int): Message = messages[index]
+}
 
 /** A file that the server has. [type] is the media type that the server detected. */
 public data class UploadedFile(val id: String, val conv: String, val name: String, val size: Long, val type: String, val sha256: String)

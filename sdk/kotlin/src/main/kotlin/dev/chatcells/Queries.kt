@@ -82,19 +82,32 @@ public suspend fun ChatClient.search(
     limit: Int? = null,
 ): SearchPage {
     val filters = arrayOf("conv" to conv?.let { idOf(it) }, "q" to text, "from" to from, "mentions" to mentions, "re" to re)
-    var page = SearchPage(emptyList(), cursor)
-    // The server can return empty pages before the last one.
-    do {
-        page = query(command("search", *filters, "cursor" to page.next, "limit" to limit))
-    } while (page.messages.isEmpty() &&
-        page.next != null
-    )
+    return skipEmptyPages(cursor) { query(command("search", *filters, "cursor" to it, "limit" to limit)) }
+}
+
+/** The server can return empty pages before the last one. */
+internal suspend fun skipEmptyPages(cursor: String?, fetch: suspend (cursor: String?) -> SearchPage): SearchPage {
+    var page = fetch(cursor)
+    while (page.messages.isEmpty() && page.next != null) {
+        val following = fetch(page.next)
+        page = following.copy(incomplete = page.incomplete || following.incomplete)
+    }
     return page
 }
 
 /** The replies to a message, oldest first. */
-public suspend fun ChatClient.thread(conv: String, cseq: Long): List<Message> =
-    allPages { cursor -> search(conv = conv, re = cseq, cursor = cursor, limit = PAGE_LEN_MAX).run { messages to next } }.asReversed()
+public suspend fun ChatClient.thread(conv: String, cseq: Long): Replies =
+    collectReplies { search(conv = conv, re = cseq, cursor = it, limit = PAGE_LEN_MAX) }
+
+internal suspend fun collectReplies(fetch: suspend (cursor: String?) -> SearchPage): Replies {
+    var incomplete = false
+    val messages = allPages { cursor ->
+        val page = fetch(cursor)
+        incomplete = incomplete || page.incomplete
+        page.messages to page.next
+    }
+    return Replies(messages.asReversed(), incomplete)
+}
 
 public suspend fun ChatClient.members(conv: String): List<Member> =
     allPages { query<Answer.Members>(command("members", "conv" to idOf(conv), "cursor" to it)).run { members to next } }
