@@ -217,6 +217,12 @@
   labels: { severity: warning }
   annotations:
     summary: "Segments of cell {{ $labels.chatcells_dev_cell }} of cluster {{ $labels.chatcells_dev_cluster }} have lacked a piece for 30 minutes"
+- alert: ChatcellsWipeOverdue
+  expr: max by (namespace, chatcells_dev_cluster, chatcells_dev_cell) (chatcells_unwiped_seconds) > 7 * 86400
+  for: 15m
+  labels: { severity: warning }
+  annotations:
+    summary: "Deleted data has been on a volume of cell {{ $labels.chatcells_dev_cell }} of cluster {{ $labels.chatcells_dev_cluster }} for more than seven days. Check the Wiped condition"
 - alert: ChatcellsOperatorIdle
   expr: sum by (namespace) (chatcells_operator_leads) < 1 or absent(chatcells_operator_leads)
   for: 5m

@@ -373,8 +373,8 @@ spec:
                   store:
                     description: |-
                       `s3://BUCKET/PREFIX`, `file:///FOLDER` (local clusters only), `cells` for Reed-Solomon pieces on the volumes of other cells, or
-                      `none`. Backups do not contain sealed history, so this store must be as durable as they are. It cannot be changed or removed
-                      while it has segments. Required.
+                      `none`. Backups do not copy a folder or a bucket, so it must be as durable as they are. While it has segments, it can only be
+                      replaced by a complete copy. Required.
                     maxLength: 1024
                     minLength: 1
                     nullable: true
@@ -2764,8 +2764,8 @@ spec:
         - fieldPath: .spec.coldStorage
           message: >-
             the cold store cannot be changed or removed, because segments with sealed
-            history exist in it
-          rule: "!has(oldSelf.status) || !has(oldSelf.status.cold) || oldSelf.status.cold.segments == 0 || !has(oldSelf.spec.coldStorage) || (has(self.spec.coldStorage) && self.spec.coldStorage.store in [oldSelf.spec.coldStorage.store, oldSelf.status.cold.store])"
+            history exist in it; only a complete copy of a bucket can replace it
+          rule: "!has(oldSelf.status) || !has(oldSelf.status.cold) || oldSelf.status.cold.segments == 0 || !has(oldSelf.spec.coldStorage) || (has(self.spec.coldStorage) && (self.spec.coldStorage.store in [oldSelf.spec.coldStorage.store, oldSelf.status.cold.store] || (self.spec.coldStorage.store.startsWith('s3://') && oldSelf.spec.coldStorage.store.startsWith('s3://'))))"
         - fieldPath: .spec.cells
           message: >-
             removing spec.autoscaling would shrink the cluster to its initial size; set

@@ -78,7 +78,7 @@ pub const KIND: &str = "ChatCluster";
             .message("the storage class is immutable; create a new ChatCluster to use another class")
             .field_path(".spec.storage.class"),
         validation = Rule::new(crate::cold_storage::STORE_STAYS)
-            .message("the cold store cannot be changed or removed, because segments with sealed history exist in it")
+            .message("the cold store cannot be changed or removed, because segments with sealed history exist in it; only a complete copy of a bucket can replace it")
             .field_path(".spec.coldStorage"),
         validation = crate::autoscaling::removal_rule(),
     )

@@ -20,8 +20,8 @@ pub const AFTER_DAYS_DEFAULT: u32 = 35;
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ColdStorage {
     /// `s3://BUCKET/PREFIX`, `file:///FOLDER` (local clusters only), `cells` for Reed-Solomon pieces on the volumes of other cells, or
-    /// `none`. Backups do not contain sealed history, so this store must be as durable as they are. It cannot be changed or removed
-    /// while it has segments. Required.
+    /// `none`. Backups do not copy a folder or a bucket, so it must be as durable as they are. While it has segments, it can only be
+    /// replaced by a complete copy. Required.
     #[cfg_attr(feature = "kube", schemars(length(min = 1, max = 1024)))]
     pub store: Option<String>,
     /// URL of an S3-compatible server. Default: Amazon S3.
@@ -43,7 +43,8 @@ pub struct ColdStorage {
 #[cfg(feature = "kube")]
 pub(crate) const STORE_STAYS: &str = "!has(oldSelf.status) || !has(oldSelf.status.cold) || oldSelf.status.cold.segments == 0 \
     || !has(oldSelf.spec.coldStorage) \
-    || (has(self.spec.coldStorage) && self.spec.coldStorage.store in [oldSelf.spec.coldStorage.store, oldSelf.status.cold.store])";
+    || (has(self.spec.coldStorage) && (self.spec.coldStorage.store in [oldSelf.spec.coldStorage.store, oldSelf.status.cold.store] \
+    || (self.spec.coldStorage.store.startsWith('s3://') && oldSelf.spec.coldStorage.store.startsWith('s3://'))))";
 
 impl ColdStorage {
     /// `backup` is the store of the cluster's backups.

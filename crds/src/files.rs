@@ -18,7 +18,7 @@ pub const CREDENTIALS_ENTRY: &str = "s3.json";
 pub const DIRECTORY_VARIABLE: &str = "CHATCELLS_FILES_DIR";
 
 const SIZE_MAX: &str = "CHATCELLS_FILES_SIZE_MAX";
-const BUCKET: &str = "CHATCELLS_FILES_BUCKET";
+const BUCKET: &str = operator_plan::custody::FILES_BUCKET_VARIABLE;
 const PREFIX: &str = "CHATCELLS_FILES_PREFIX";
 const ENDPOINT: &str = "CHATCELLS_FILES_ENDPOINT";
 const REGION: &str = "CHATCELLS_FILES_REGION";

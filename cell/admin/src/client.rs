@@ -3,6 +3,7 @@
 use std::error::Error as _;
 use std::time::Duration;
 
+use cell_types::custody::Promotion;
 use cell_types::{KeyRange, Level, PlacementKey, ReplicaName, ReplicaStatus};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Response};
@@ -169,6 +170,13 @@ impl Client {
     pub async fn decommission(&self) -> Result<(), Error> {
         let message = wire::RetireRequest { fence: Some((&self.fence).into()) };
         call!(self.admin.retire(message), CHANGE_TIMEOUT).await.map(drop)
+    }
+
+    /// See [`crate::Admin::promote`].
+    pub async fn promote(&self, promotion: Promotion) -> Result<(), Error> {
+        let take_stores = promotion == Promotion::TakeStores;
+        let message = wire::PromoteRequest { fence: Some((&self.fence).into()), take_stores };
+        call!(self.admin.promote(message), CHANGE_TIMEOUT).await.map(drop)
     }
 
     pub(crate) fn admin(&self) -> AdminClient<Channel> {

@@ -9,7 +9,8 @@ use crate::{field, wire};
 impl Client {
     /// See [`crate::Admin::cold`].
     pub async fn cold(&self, task: ColdTask) -> Result<u64, Error> {
-        let request = || wire::ColdRequest { fence: Some((&self.fence).into()), verify: task == ColdTask::Verify };
+        let (verify, lose) = (task == ColdTask::Verify, task == ColdTask::Lose);
+        let request = || wire::ColdRequest { fence: Some((&self.fence).into()), verify, lose };
         Ok(call!(self.admin.cold(request()), CHANGE_TIMEOUT).await?.number)
     }
 }
@@ -29,6 +30,7 @@ impl From<ColdStatus> for wire::ColdStatus {
         let problem = problem.map(|(problem, why)| match problem {
             ColdProblem::StoreUnreachable => wire::cold_status::Problem::StoreUnreachable(why),
             ColdProblem::StoreFull => wire::cold_status::Problem::StoreFull(why),
+            ColdProblem::StoreInUse => wire::cold_status::Problem::StoreInUse(why),
             ColdProblem::Damaged => wire::cold_status::Problem::Damaged(why),
             ColdProblem::StoreChanged => wire::cold_status::Problem::StoreChanged(why),
         });
@@ -53,6 +55,7 @@ impl TryFrom<wire::ColdStatus> for ColdStatus {
         let problem = problem.map(|problem| match problem {
             wire::cold_status::Problem::StoreUnreachable(why) => (ColdProblem::StoreUnreachable, why),
             wire::cold_status::Problem::StoreFull(why) => (ColdProblem::StoreFull, why),
+            wire::cold_status::Problem::StoreInUse(why) => (ColdProblem::StoreInUse, why),
             wire::cold_status::Problem::Damaged(why) => (ColdProblem::Damaged, why),
             wire::cold_status::Problem::StoreChanged(why) => (ColdProblem::StoreChanged, why),
         });

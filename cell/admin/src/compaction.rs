@@ -22,7 +22,9 @@ impl Client {
 }
 
 impl From<Compaction> for wire::CompactionResponse {
-    fn from(Compaction { file_bytes, reclaimable_bytes, phase, completed, failed, last }: Compaction) -> Self {
+    fn from(
+        Compaction { file_bytes, reclaimable_bytes, phase, completed, failed, last, unwiped_s }: Compaction,
+    ) -> Self {
         let phase = match phase {
             Phase::Idle => None,
             Phase::Waiting => Some(WirePhase::Waiting(wire::Empty {})),
@@ -34,15 +36,17 @@ impl From<Compaction> for wire::CompactionResponse {
             Outcome::Compacted { bytes_before, bytes_after } => {
                 Last::Compacted(wire::Compacted { bytes_before, bytes_after })
             }
+            Outcome::Wiped => Last::Wiped(wire::Empty {}),
             Outcome::Failed(why) => Last::Failure(why),
         });
-        Self { file_bytes, reclaimable_bytes, phase, completed, failed, last }
+        Self { file_bytes, reclaimable_bytes, phase, completed, failed, last, unwiped_s }
     }
 }
 
 impl From<wire::CompactionResponse> for Compaction {
     fn from(response: wire::CompactionResponse) -> Self {
-        let wire::CompactionResponse { file_bytes, reclaimable_bytes, phase, completed, failed, last } = response;
+        let wire::CompactionResponse { file_bytes, reclaimable_bytes, phase, completed, failed, last, unwiped_s } =
+            response;
         let phase = match phase {
             None => Phase::Idle,
             Some(WirePhase::Waiting(_)) => Phase::Waiting,
@@ -54,9 +58,10 @@ impl From<wire::CompactionResponse> for Compaction {
             Last::Compacted(wire::Compacted { bytes_before, bytes_after }) => {
                 Outcome::Compacted { bytes_before, bytes_after }
             }
+            Last::Wiped(_) => Outcome::Wiped,
             Last::Failure(why) => Outcome::Failed(why),
         });
-        Self { file_bytes, reclaimable_bytes, phase, completed, failed, last }
+        Self { file_bytes, reclaimable_bytes, phase, completed, failed, last, unwiped_s }
     }
 }
 
@@ -71,7 +76,8 @@ mod tests {
             (Phase::Waiting, None),
             (Phase::Copying { bytes_done: 5, bytes_total: 6 }, Some(Outcome::Failed("no room".into()))),
         ] {
-            let sent = Compaction { file_bytes: 1, reclaimable_bytes: 2, phase, completed: 3, failed: 4, last };
+            let sent =
+                Compaction { file_bytes: 1, reclaimable_bytes: 2, phase, completed: 3, failed: 4, last, unwiped_s: 5 };
             assert_eq!(Compaction::from(wire::CompactionResponse::from(sent.clone())), sent);
         }
     }

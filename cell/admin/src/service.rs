@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use cell_types::cold::ColdTask;
 use cell_types::compaction::Compaction;
+use cell_types::custody::Promotion;
 use cell_types::restore::{LoadSource, Loaded, RestoreStep};
 use cell_types::{CellIdentity, Era, KeyRange, Level, OperatorTerm, PlacementKey, ReplicaStatus};
 use tonic::service::Interceptor;
@@ -73,6 +74,11 @@ pub trait Admin: Send + Sync + 'static {
     /// Starts a task of cold storage. The outcome is the first finished run with the returned number or a higher one.
     fn cold(&self, _task: ColdTask) -> impl Future<Output = Result<u64, Refusal>> + Send {
         std::future::ready(Err(Refusal::Conflict("this process has no cold storage".to_owned())))
+    }
+
+    /// Makes this replica of a guest act as an owner.
+    fn promote(&self, _promotion: Promotion) -> impl Future<Output = Result<(), Refusal>> + Send {
+        std::future::ready(Err(Refusal::Conflict("this process has no stores".to_owned())))
     }
 
     /// Requests a compaction of this replica's state file, or joins the one that is under way. See [`Compaction::ended`].
@@ -248,10 +254,21 @@ impl<A: Admin> WireAdmin for Checked<A> {
     }
 
     async fn cold(&self, request: Request<wire::ColdRequest>) -> Result<Response<wire::BackupResponse>, Rpc> {
-        let wire::ColdRequest { fence, verify } = request.into_inner();
+        let wire::ColdRequest { fence, verify, lose } = request.into_inner();
         self.check_any_term(fence)?;
-        let task = if verify { ColdTask::Verify } else { ColdTask::Seal };
+        let task = match (verify, lose) {
+            (true, _) => ColdTask::Verify,
+            (false, true) => ColdTask::Lose,
+            (false, false) => ColdTask::Seal,
+        };
         Ok(Response::new(wire::BackupResponse { number: self.admin.cold(task).await.map_err(Refusal::into_rpc)? }))
+    }
+
+    async fn promote(&self, request: Request<wire::PromoteRequest>) -> Result<Response<wire::Empty>, Rpc> {
+        let wire::PromoteRequest { fence, take_stores } = request.into_inner();
+        self.check_any_term(fence)?;
+        let promotion = if take_stores { Promotion::TakeStores } else { Promotion::Follow };
+        self.admin.promote(promotion).await.map(|()| Response::new(wire::Empty {})).map_err(Refusal::into_rpc)
     }
 
     async fn compact(

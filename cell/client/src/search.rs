@@ -66,6 +66,8 @@ pub struct SearchPage {
     pub messages: Vec<Message>,
     /// The cursor of the next page; `None` on the last.
     pub next: Option<String>,
+    /// The server has skipped old history that it cannot read.
+    pub incomplete: bool,
 }
 
 /// These need the [feature](Client::features) `search`. Drop the future to cancel one.
@@ -77,14 +79,16 @@ impl Client {
     /// # Errors
     /// As for [`Self::list_messages`].
     pub async fn search(&self, search: &Search, mut cursor: Option<String>) -> Result<SearchPage, Error> {
-        let (conversation, limit) = (search.conversation.map(Ok), search.limit);
+        let (conversation, limit, mut incomplete) = (search.conversation.map(Ok), search.limit, false);
         loop {
             let command = Command::Search { conversation, filter: search.filter.clone(), cursor, limit };
-            let Answer::Found { messages, next } = self.query(command).await? else {
+            let answer = self.query(command).await?;
+            incomplete |= matches!(answer, Answer::PartlyFound { .. });
+            let (Answer::Found { messages, next } | Answer::PartlyFound { messages, next }) = answer else {
                 return Err(Error::UnexpectedAnswer);
             };
             if !messages.is_empty() || next.is_none() {
-                return Ok(SearchPage { messages, next });
+                return Ok(SearchPage { messages, next, incomplete });
             }
             cursor = next;
         }
@@ -97,7 +101,7 @@ impl Client {
     /// As for [`Self::list_messages`].
     pub async fn thread(&self, conversation: ConversationId, cseq: Cseq) -> Result<Vec<Message>, Error> {
         let search = Search::within(conversation).replying_to(cseq).limit(HISTORY_LIMIT_MAX);
-        let SearchPage { mut messages, mut next } = self.search(&search, None).await?;
+        let SearchPage { mut messages, mut next, .. } = self.search(&search, None).await?;
         while next.is_some() {
             let page = self.search(&search, next).await?;
             messages.extend(page.messages);

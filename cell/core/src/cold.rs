@@ -13,6 +13,9 @@
 //! A read that lacks a frame fails with [`crate::Error::Sealed`]. The server fetches what that names and repeats the read. A command
 //! that needs a sealed block changes nothing and gets [`crate::Reply::Sealed`]. The leader thaws the block and repeats the command.
 //!
+//! A part that cannot be fetched is marked for the request: a page ends before it, and a search skips it. An erasure passes over it,
+//! and leaves an [`crate::row::Erasing`] that hides the user's data until the walk can finish the work.
+//!
 //! **Invariant:** `apply` never uses the cache. A block's row replaces its sealed copy, and is removed only if both are equal.
 
 mod build;
@@ -29,9 +32,11 @@ use sha2::{Digest, Sha256};
 pub use self::build::{Built, Job, SegmentBuilder};
 pub(crate) use self::cache::{Cache, Content};
 pub use self::cipher::Damaged;
+pub use self::queries::{ErasureStep, PendingErasure};
 pub(crate) use self::read::MessageBlocks;
 pub use self::read::{Fetch, Loaded, Need, Span, faulted};
 pub use self::walk::{Cursor, Rules, Step, Walk};
+pub use crate::command::Thawing;
 use crate::record::BlockDigest;
 use crate::row::MessageBlock;
 pub use crate::row::{Live, Piece, Secret, Segment, SegmentId, Unreferenced, Usage};

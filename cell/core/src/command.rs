@@ -11,6 +11,7 @@ mod range;
 mod removal;
 mod restore;
 mod subscription;
+mod thawing;
 mod user;
 
 pub(crate) use group::broadcast_head::{commands_per_turn, round_begins_with};
@@ -25,6 +26,7 @@ pub(crate) use mailbox::withdrawn::{WITHDRAWN_MAX, remove_body, withhold};
 pub(crate) use range::finish_move::end as end_move;
 pub(crate) use range::forget_rows::forget_rows;
 pub(crate) use removal::sweep::{next_entity, would_sweep};
+pub use thawing::Thawing;
 
 use crate::digest::Recent;
 use crate::record::Marks;
@@ -96,9 +98,13 @@ fn dispatch(
         Command::Arrange(arrange) => user::arrange::arrange(tables, effects, arrange, Marks::default()),
         Command::Identified(identified) => identified::run(tables, effects, identified),
         Command::RevokeTokens(revoke) => user::revoke_tokens::revoke_tokens(tables, effects, revoke),
-        Command::EraseConversation(erase) => {
-            removal::erase_conversation::erase_conversation(tables, effects, erase, None)
-        }
+        Command::EraseConversation(erase) => removal::erase_conversation::erase_conversation(
+            tables,
+            effects,
+            erase,
+            None,
+            removal::erase_conversation::Sealed::Thaw,
+        ),
         Command::ForgetConversation(forget) => removal::erase_user::forget_conversation(tables, forget),
         Command::EraseUser(erase) => removal::erase_user::erase_user(tables, effects, erase, None),
         Command::SetTimer(set) => conversation::set_timer::set_timer(tables, effects, set),
@@ -118,7 +124,7 @@ fn dispatch(
         Command::Subscription(command) => subscription::apply(tables, command),
         Command::Account(account) => user::account::change(tables, effects, account),
         Command::Conversation(command) => conversation::run(tables, effects, command),
-        Command::Cold(command) => cold::run(tables, command),
+        Command::Cold(command) => cold::run(tables, effects, command),
         Command::File(command) => file::run(tables, effects, command),
         Command::Erasure(command) => removal::run(tables, effects, command),
     }

@@ -88,6 +88,16 @@ impl Tables {
         Ok(u32::try_from(held.files.len()).unwrap_or(u32::MAX))
     }
 
+    /// Discards the files that a user has attached to the messages of a block, up to one of them.
+    pub(crate) fn discard_attached(&mut self, block: MessageBlockKey, user: &UserId, upto: Cseq) -> Result<(), Error> {
+        let mut own = Vec::new();
+        for file in self.held_files.get(&block.into())?.iter().flat_map(|held| &held.files) {
+            let row = expect_row(self.files.get(&FileKey(block.conversation, *file))?, "file")?;
+            own.extend((row.uploader == *user && row.message <= Some(upto)).then_some(*file));
+        }
+        self.discard(block.into(), &own)
+    }
+
     /// Discards all of a user's unattached files in a conversation.
     pub(crate) fn discard_unattached(&mut self, id: ConversationId, user: &UserId) -> Result<(), Error> {
         let holder = HolderKey::uploader(id, user);

@@ -55,5 +55,7 @@ pub use record::{Batch, Command};
 pub use reply::{Erased, Rejection, Reply};
 pub use restore::{BacklogMark, NewEra};
 pub use snapshot::{Chunk, SnapshotHeader, SnapshotReader, SnapshotWriter};
-pub use state::{Checkpoint, Error, LogPosition, ReadAhead, Rewrite, RewrittenFile, State, WrittenCheckpoint};
+pub use state::{
+    Checkpoint, Error, LogPosition, ReadAhead, Rewrite, RewrittenFile, State, StateFile, WrittenCheckpoint,
+};
 pub use sweep_scan::{Scanned, SweepScan};

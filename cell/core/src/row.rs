@@ -41,6 +41,7 @@ mod withdrawal;
 pub(crate) use account::{Ban, BanKey, Erasure, ErasureKey, ProfileKey, PushOwner, PushOwnerKey};
 pub(crate) use bucket::{Bucket, BucketEntry, BucketKey};
 pub(crate) use catalog::{ByCatalog, Catalog, CatalogKey, Cataloged};
+pub(crate) use conversation::Erasing;
 pub(crate) use conversation::{Conversation, Floor, Pinned};
 pub(crate) use details::{Changed, KnownDetails, LabelsKey, Mentioned, MentionedKey, Publication};
 pub(crate) use event::{Event, EventBlock, EventBlockKey};

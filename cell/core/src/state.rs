@@ -76,6 +76,21 @@ pub struct State {
     imported: u64,
 }
 
+/// For a wipe in place.
+pub struct StateFile(Arc<Disk>);
+
+impl StateFile {
+    /// Whether a view of another checkpoint is open.
+    pub fn has_older_readers(&self) -> bool {
+        self.0.has_other_views()
+    }
+
+    /// Makes a durable commit without a change. No checkpoint may be in progress. Blocks.
+    pub fn commit_nothing(&self) -> Result<(), Error> {
+        self.0.commit_nothing()
+    }
+}
+
 impl State {
     /// Opens the state file at its last durable checkpoint. An empty database yields a cell that is not bootstrapped.
     ///
@@ -255,6 +270,11 @@ impl State {
     /// The sorted runs in the state file. Differs between replicas.
     pub fn runs(&self) -> usize {
         self.tables.disk().runs()
+    }
+
+    /// The file at the last durable checkpoint, whose pages stay as they are until the result is dropped.
+    pub fn state_file(&self) -> StateFile {
+        StateFile(Arc::clone(self.tables.disk()))
     }
 
     /// Whether the cell serves a key at this moment.

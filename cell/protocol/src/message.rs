@@ -53,9 +53,12 @@ pub struct Message {
     /// The total of each reaction, if the message has had more than `reactions` can list.
     #[serde(default)]
     pub counts: BTreeMap<Reaction, u32>,
+    /// A placeholder for a message that the server has lost. `deleted` is true, `from` is no user, and `ts` is approximate.
+    #[serde(default)]
+    pub lost: bool,
 }
 
-tagged!(Message { conversation, cseq, from, mid, ts, body; 1 rev, 2 deleted, 3 hidden, 4 re, 5 reactions, 6 exp, 7 system, 8 replies, 9 streaming, 10 meta, 11 counts, 12 streamed });
+tagged!(Message { conversation, cseq, from, mid, ts, body; 1 rev, 2 deleted, 3 hidden, 4 re, 5 reactions, 6 exp, 7 system, 8 replies, 9 streaming, 10 meta, 11 counts, 12 streamed, 13 lost });
 
 impl Message {
     /// A message without any optional field. It is deleted if it has no body.
@@ -80,6 +83,7 @@ impl Message {
             streamed: false,
             meta: None,
             counts: BTreeMap::new(),
+            lost: false,
         }
     }
 
@@ -124,6 +128,7 @@ impl Message {
         }
         object.flag_if_set("deleted", self.deleted);
         object.flag_if_set("hidden", self.hidden);
+        object.flag_if_set("lost", self.lost);
         object.optional("re", &self.re);
         if !self.reactions.is_empty() {
             let mut by_reaction: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
@@ -163,6 +168,8 @@ pub(crate) struct MessageWire<'a> {
     deleted: bool,
     #[serde(default)]
     hidden: bool,
+    #[serde(default)]
+    lost: bool,
     re: Option<Cseq>,
     #[serde(default)]
     reacts: BTreeMap<Reaction, Vec<UserId>>,
@@ -199,6 +206,7 @@ impl From<MessageWire<'_>> for Message {
             rev,
             deleted,
             hidden,
+            lost: wire.lost,
             re,
             reactions,
             exp,

@@ -179,6 +179,8 @@ struct FoundWire<'a> {
     #[serde(borrow)]
     msgs: Vec<MessageWire<'a>>,
     next: Option<String>,
+    #[serde(default)]
+    incomplete: bool,
 }
 
 #[derive(Deserialize)]
@@ -223,8 +225,9 @@ fn answer(t: &str, line: &str) -> Result<Answer, serde_json::Error> {
             Answer::File { file, name, size, media_type, url, exp }
         }
         "found" => {
-            let FoundWire { msgs, next } = serde_json::from_str(line)?;
-            Answer::Found { messages: all(msgs), next }
+            let FoundWire { msgs, next, incomplete } = serde_json::from_str(line)?;
+            let messages = all(msgs);
+            if incomplete { Answer::PartlyFound { messages, next } } else { Answer::Found { messages, next } }
         }
         "pong" => Answer::Pong { now: serde_json::from_str::<PongWire>(line)?.now },
         _ => match serde_json::from_str(line)? {

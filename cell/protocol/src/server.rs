@@ -349,6 +349,12 @@ pub enum Answer {
         eseq: Eseq,
         viewers: u64,
     },
+    /// A `found` that is `incomplete`: the search has skipped old history that cannot be read.
+    PartlyFound {
+        #[serde(with = "cell_types::tagged")]
+        messages: Vec<Message>,
+        next: Option<String>,
+    },
 }
 
 /// What the application's backend has stored about a user.

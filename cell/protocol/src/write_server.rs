@@ -177,7 +177,7 @@ fn write_answer(id: u32, answer: &Answer, out: &mut Vec<u8>) {
         Answer::Profiles { .. } => "profiles",
         Answer::Upload { .. } => "upload",
         Answer::File { .. } => "file",
-        Answer::Found { .. } => "found",
+        Answer::Found { .. } | Answer::PartlyFound { .. } => "found",
         Answer::Blocks { .. } => "blocks",
     };
     let mut object = ObjectWriter::frame(out, t);
@@ -242,7 +242,8 @@ fn write_answer(id: u32, answer: &Answer, out: &mut Vec<u8>) {
             object.text("url", url);
             object.number("exp", exp.as_millis());
         }
-        Answer::Found { messages, next } => {
+        Answer::Found { messages, next } | Answer::PartlyFound { messages, next } => {
+            object.flag_if_set("incomplete", matches!(answer, Answer::PartlyFound { .. }));
             object.array("msgs", messages, Message::write_json);
             object.text_or_null("next", next.as_deref());
         }

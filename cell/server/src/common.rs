@@ -10,5 +10,6 @@ pub(crate) mod log_limit;
 pub mod meters;
 pub(crate) mod render;
 pub(crate) mod shares;
+pub mod standing;
 pub(crate) mod traces;
 pub(crate) mod vital;

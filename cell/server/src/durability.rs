@@ -2,6 +2,7 @@
 
 pub mod backup;
 pub mod cold;
+pub mod custody;
 pub mod offline;
 pub mod pieces;
 pub mod restore;

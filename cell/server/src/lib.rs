@@ -10,7 +10,7 @@
 //! A module imports only from layers with a lower number. To call upwards, it declares a trait that the higher module
 //! implements, as `home::ReplySink` does. `e2e/conventions/tests/conventions/layers.rs` reads this list and enforces it outside tests.
 //!
-//! 1. `render`, `meters`, `log_limit`, `vital`, `budget`, `traces`, `cell_view`, `capacity`, `file_url`, `shares`: stored types as JSON, metrics, log rate limiting, tasks that must not exit, shares of memory and disk, spans, what a gateway needs from a cell, capacity measurements, signed URLs, and users' shares of pools.
+//! 1. `render`, `meters`, `log_limit`, `vital`, `budget`, `traces`, `cell_view`, `capacity`, `file_url`, `shares`, `standing`: stored types as JSON, metrics, log rate limiting, tasks that must not exit, shares of memory and disk, spans, what a gateway needs from a cell, capacity measurements, signed URLs, users' shares of pools, and whether the cluster is a guest.
 //! 2. `application`, `peers`, `health`: the application's rules and endpoints, connections between processes, and liveness and readiness.
 //! 3. `gossip`, `halt`: the cell descriptors, and stopping a cell that is fenced or rolled back.
 //! 4. `rpc`: calls to a cell's leader, and routing of server API requests.
@@ -19,7 +19,7 @@
 //! 7. `delivery`, `pushes`: the background services to which the leader passes work.
 //! 8. `home`, `restore`: the leader's service for sessions, and a replica's part in a restore.
 //! 9. `backup`, `mover`, `uplink`, `cut_off`, `stop`, `transfer`: continuous backup, range moves, routing of sessions, disconnecting clients, and uploads and downloads.
-//! 10. `accounts`, `overview`, `subscriptions`: the server API's operations on users, its lists that span cells, and the delivery of events to the backend.
+//! 10. `accounts`, `overview`, `subscriptions`, `custody`: the server API's operations on users, its lists that span cells, the delivery of events to the backend, and the ownership of the stores.
 //! 11. `backend`: which service executes a server API request.
 //! 12. `assembly`, `os`: the assembled replica, and the production implementations of the seams.
 //! 13. `token_key`, `capacity_monitor`: the token key in use, and the sampling of CPU time and growth.

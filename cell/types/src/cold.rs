@@ -27,6 +27,8 @@ pub struct ColdStatus {
 pub enum ColdProblem {
     StoreUnreachable,
     StoreFull,
+    /// Another cluster owns the store, although this one is no guest.
+    StoreInUse,
     /// A segment is missing or damaged.
     Damaged,
     /// The segments were written to another store.
@@ -38,6 +40,8 @@ pub enum ColdProblem {
 pub enum ColdTask {
     Seal,
     Verify,
+    /// A sealing that replaces the messages that are missing or damaged with placeholders.
+    Lose,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -56,7 +60,7 @@ pub struct ColdRun {
 impl ColdStatus {
     pub const fn run(&self, task: ColdTask) -> Option<&ColdRun> {
         match task {
-            ColdTask::Seal => self.seal.as_ref(),
+            ColdTask::Seal | ColdTask::Lose => self.seal.as_ref(),
             ColdTask::Verify => self.verify.as_ref(),
         }
     }
@@ -68,6 +72,7 @@ impl ColdProblem {
         match self {
             Self::StoreUnreachable => "StoreUnreachable",
             Self::StoreFull => "StoreFull",
+            Self::StoreInUse => "StoreInUse",
             Self::Damaged => "Damaged",
             Self::StoreChanged => "StoreChanged",
         }

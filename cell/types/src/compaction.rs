@@ -12,6 +12,8 @@ pub struct Compaction {
     pub failed: u64,
     /// The outcome of the newest compaction that has ended.
     pub last: Option<Outcome>,
+    /// The time since the start of the last wipe that has succeeded. It survives restarts.
+    pub unwiped_s: u64,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -28,11 +30,20 @@ pub enum Phase {
 pub enum Outcome {
     /// What the state file occupied on disk.
     Compacted { bytes_before: u64, bytes_after: u64 },
+    /// The volume has no room for a copy, so deleted data was overwritten in place, and no space was returned.
+    Wiped,
     /// It did not start or was aborted, for this reason. The state file is as it was.
     Failed(String),
 }
 
 impl Compaction {
+    /// Why deleted data may have been on the volume for more than the guaranteed week.
+    pub fn overdue(&self) -> Option<String> {
+        let days = self.unwiped_s / 86_400;
+        let cause = if let Some(Outcome::Failed(why)) = &self.last { format!(": {why}") } else { String::new() };
+        (days >= 7).then(|| format!("deleted data has not been wiped for {days} days{cause}"))
+    }
+
     /// A request is answered by [`Self::last`] once this is higher than it was at the request.
     pub fn ended(&self) -> u64 {
         self.completed + self.failed

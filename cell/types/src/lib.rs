@@ -10,6 +10,7 @@ pub mod capacity;
 pub mod cold;
 pub mod compaction;
 pub mod conversation;
+pub mod custody;
 pub mod device;
 pub mod directory;
 pub mod era;

@@ -118,6 +118,9 @@ pub struct Loaded {
     pub erased_at: std::collections::BTreeMap<UserId, Timestamp>,
     /// Why those lists are incomplete. The restore then fails, unless it was requested without them.
     pub notes_error: Option<String>,
+    /// What the loaded state refers to and cannot find.
+    #[serde(default)]
+    pub warning: Option<String>,
     /// For [`LoadSource::Nothing`]: the ranges that the other cells remember as this cell's.
     pub last_owned: Vec<KeyRange>,
 }

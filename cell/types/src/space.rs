@@ -32,6 +32,11 @@ impl Space {
         self.free_bytes() < self.reserve_bytes() / 3 * 2
     }
 
+    /// Only a quarter of the reserve is left, which the log needs.
+    pub fn is_exhausted(self) -> bool {
+        self.free_bytes() < self.reserve_bytes() / 4
+    }
+
     /// The bytes that can be added until it [`Self::is_nearly_full`].
     pub fn spare_bytes(self) -> u64 {
         self.free_bytes().saturating_sub(self.reserve_bytes())
@@ -45,7 +50,7 @@ impl Space {
     /// Counts free pages inside the state file as free. Not when the file system is almost exhausted: the log cannot use them.
     #[must_use]
     pub fn with_reusable(self, bytes: u64) -> Self {
-        let bytes = if self.free_bytes() < self.reserve_bytes() / 4 { 0 } else { bytes };
+        let bytes = if self.is_exhausted() { 0 } else { bytes };
         Self { used_bytes: self.used_bytes.saturating_sub(bytes), ..self }
     }
 

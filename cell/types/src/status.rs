@@ -202,6 +202,11 @@ pub struct Durability {
     pub foreign_files: Option<String>,
     /// Reported by the leader while cold storage is enabled.
     pub cold: Option<crate::cold::ColdStatus>,
+    pub standing: crate::custody::Standing,
+    /// The cluster that has succeeded this one in a store. This one does not serve any more.
+    pub successor: Option<String>,
+    /// Why deleted data may have been on this volume for too long.
+    pub wipe_overdue: Option<String>,
 }
 
 /// What a replica has loaded from its key files.

@@ -1,6 +1,7 @@
 //! Translates the planner's verbs into admin calls to replicas.
 
 use cell_admin::{Admin, Bootstrap, Client, MoveRange, Refusal, SetVoters, TransferLeadership, client};
+use cell_types::custody::Promotion;
 use cell_types::restore::{LoadSource, RestoreStep};
 use cell_types::{Era, KeyRange, Level, PlacementKey, ReplicaName};
 use operator_plan::{BootstrapRecord, Verb};
@@ -17,6 +18,7 @@ pub enum Call {
     AbortMove(KeyRange),
     Activate(Level),
     Decommission,
+    Promote,
     RestoreStep(Era, RestoreStep),
     Load(Era, LoadSource),
 }
@@ -38,6 +40,7 @@ impl Call {
             Verb::AbortMove { leader, range, .. } => (leader, Self::AbortMove(*range)),
             Verb::Activate { leader, level, .. } => (leader, Self::Activate(*level)),
             Verb::Decommission { leader, .. } => (leader, Self::Decommission),
+            Verb::Promote { replica } => (replica, Self::Promote),
             Verb::RestoreStep { leader, era, step, .. } => (leader, Self::RestoreStep(*era, step.clone())),
             Verb::Load { replica, era, source } => (replica, Self::Load(*era, *source)),
             Verb::StartReplica { .. }
@@ -71,6 +74,7 @@ impl Call {
             Self::AbortMove(range) => client.abort_move(*range).await,
             Self::Activate(level) => client.activate(*level).await,
             Self::Decommission => client.decommission().await,
+            Self::Promote => client.promote(Promotion::Follow).await,
             Self::RestoreStep(era, step) => client.restore_step(*era, step).await,
             Self::Load(era, source) => client.load(*era, *source).await,
         }
@@ -91,6 +95,7 @@ impl Call {
             Self::AbortMove(range) => replica.abort_move(range).await,
             Self::Activate(level) => replica.activate(level).await,
             Self::Decommission => replica.decommission().await,
+            Self::Promote => replica.promote(Promotion::Follow).await,
             Self::RestoreStep(era, step) => replica.restore_step(era, step).await,
             Self::Load(era, source) => replica.load(era, source).await,
         }

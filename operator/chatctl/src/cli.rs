@@ -136,6 +136,13 @@ pub(crate) enum Command {
   chatctl cold seal
   chatctl cold verify")]
     Cold(crate::command::cold::ColdArgs),
+    /// Make a restored or copied cluster replace its original
+    ///
+    /// The cluster takes over its stores, and begins to call push providers, the hook and webhooks. The original stops serving when it
+    /// finds that in a store, and this cannot be undone.
+    #[command(after_help = "Examples:
+  chatctl promote --data restored")]
+    Promote(DataArgs),
     /// Check the attachment store for orphaned and missing objects
     #[command(after_help = "Examples:
   chatctl files check")]

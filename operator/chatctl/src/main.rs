@@ -13,13 +13,10 @@ mod signals;
 
 use std::process::ExitCode;
 
+use cell_allocator as _;
 use clap::Parser;
 
 use cli::{Cli, Command, Local};
-
-/// The same allocator as in the `cell` binary, because replicas run in this binary too.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     let arguments: Vec<_> = std::env::args_os().skip(1).collect();
@@ -60,6 +57,7 @@ fn run(command: Command) -> anyhow::Result<ExitCode> {
         Command::Keys(args) => command::keys::run(args),
         Command::Rotate(Local { args, data }) => command::rotate::run(&args, &data),
         Command::Compact(Local { args, data }) => command::compact::run(&args, &data),
+        Command::Promote(data) => command::promote::run(&data),
         Command::Cold(args) => command::cold::run(&args),
         Command::Top(args) => command::top::run(&args),
         Command::Users(command) => command::users::run(command),

@@ -1,4 +1,4 @@
-//! `cold seal` and `cold verify`: has every cell's leader run the task, and waits for all.
+//! `cold seal`, `cold verify` and `cold lose`: has every cell's leader run the task, and waits for all.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -34,6 +34,15 @@ pub enum ColdCommand {
   chatctl cold verify
   kubectl chat -n chat cold verify")]
     Verify,
+    /// Replace the messages of missing or damaged segments with placeholders, for good
+    #[command(after_help = "Examples:
+  chatctl cold lose --accept-loss
+  kubectl chat -n chat cold lose --accept-loss")]
+    Lose {
+        /// Confirm that no copy of these segments is left
+        #[arg(long, required = true)]
+        accept_loss: bool,
+    },
 }
 
 /// The task in one cell.
@@ -48,10 +57,28 @@ struct Job {
 /// If cold storage is off, and if any cell fails or finds a problem.
 pub async fn run(command: ColdCommand, mut cells: impl Cells, expected: &BTreeSet<CellName>) -> anyhow::Result<()> {
     ensure!(!expected.is_empty(), "no cell is bootstrapped yet; see `{}`", cells.status_command());
-    let (task, verb) = match command {
-        ColdCommand::Seal => (ColdTask::Seal, "sealing"),
-        ColdCommand::Verify => (ColdTask::Verify, "verifying"),
-    };
+    match command {
+        ColdCommand::Seal => report(ColdTask::Seal, &await_task(ColdTask::Seal, &mut cells, expected).await?),
+        ColdCommand::Verify => report(ColdTask::Verify, &await_task(ColdTask::Verify, &mut cells, expected).await?),
+        ColdCommand::Lose { .. } => {
+            // It tells every cell which segments are damaged.
+            for (cell, run) in await_task(ColdTask::Verify, &mut cells, expected).await? {
+                run.problems.iter().try_for_each(|why| print_line(format_args!("{cell}: {why}")).map(drop))?;
+            }
+            report(ColdTask::Seal, &await_task(ColdTask::Lose, &mut cells, expected).await?)?;
+            // A segment counts as unused only after every cell has walked again.
+            await_task(ColdTask::Lose, &mut cells, expected).await?;
+            report(ColdTask::Verify, &await_task(ColdTask::Verify, &mut cells, expected).await?)
+        }
+    }
+}
+
+async fn await_task<'a>(
+    task: ColdTask,
+    cells: &mut impl Cells,
+    expected: &'a BTreeSet<CellName>,
+) -> anyhow::Result<BTreeMap<&'a CellName, ColdRun>> {
+    let verb = verb(task);
     let job = || Job { accepted: None, run: ColdRun::default(), heard_at: Instant::now() };
     let (mut jobs, mut progress): (BTreeMap<_, _>, _) =
         (expected.iter().map(|cell| (cell, job())).collect(), Progress::to_stdout());
@@ -61,7 +88,7 @@ pub async fn run(command: ColdCommand, mut cells: impl Cells, expected: &BTreeSe
         for (cell, job) in jobs.iter_mut().filter(|(_, job)| !job.run.is_finished) {
             if let Some((leader, status)) = leader_of(cell, &statuses) {
                 let run = status.durability.cold.as_ref().and_then(|cold| cold.run(task));
-                job.advance(&cells, task, (leader.clone(), status.raft_term), run).await?;
+                job.advance(&*cells, task, (leader.clone(), status.raft_term), run).await?;
             }
             if job.heard_at.elapsed() > UNREACHABLE_MAX {
                 job.run.problems.push(format!("no leader answers; see `{}`", cells.status_command()));
@@ -75,16 +102,18 @@ pub async fn run(command: ColdCommand, mut cells: impl Cells, expected: &BTreeSe
             .draw(&format!("{verb}: {} {}, {done}", bar(permille), percent(permille)), &(permille / 100).to_string())?;
     }
     progress.close()?;
-    let problems: Vec<_> = jobs
-        .iter()
-        .flat_map(|(cell, job)| job.run.problems.iter().map(move |why| format!("  {cell}: {why}")))
-        .collect();
+    Ok(jobs.into_iter().map(|(cell, job)| (cell, job.run)).collect())
+}
+
+fn report(task: ColdTask, runs: &BTreeMap<&CellName, ColdRun>) -> anyhow::Result<()> {
+    let problems: Vec<_> =
+        runs.iter().flat_map(|(cell, run)| run.problems.iter().map(move |why| format!("  {cell}: {why}"))).collect();
     let (count, repaired) =
-        jobs.values().fold((0, 0), |(count, repaired), job| (count + job.run.count, repaired + job.run.repaired));
+        runs.values().fold((0, 0), |(count, repaired), run| (count + run.count, repaired + run.repaired));
     if repaired > 0 {
         print_line(format_args!("repaired: {}", counted(repaired, "piece")))?;
     }
-    ensure!(problems.is_empty(), "{verb} failed:\n{}", problems.join("\n"));
+    ensure!(problems.is_empty(), "{} failed:\n{}", verb(task), problems.join("\n"));
     print_line(format_args!(
         "{}: {}",
         if task == ColdTask::Seal { "sealed" } else { "verified" },
@@ -118,6 +147,10 @@ impl Job {
     }
 }
 
+fn verb(task: ColdTask) -> &'static str {
+    if task == ColdTask::Verify { "verifying" } else { "sealing" }
+}
+
 fn amount(task: ColdTask, count: u64) -> String {
-    counted(count, if task == ColdTask::Seal { "message" } else { "segment" })
+    counted(count, if task == ColdTask::Verify { "segment" } else { "message" })
 }

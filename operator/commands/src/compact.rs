@@ -163,7 +163,7 @@ impl Report {
     fn bytes_freed(&self) -> u64 {
         match self.outcome {
             Outcome::Compacted { bytes_before, bytes_after } => bytes_before.saturating_sub(bytes_after),
-            Outcome::Failed(_) => 0,
+            Outcome::Wiped | Outcome::Failed(_) => 0,
         }
     }
 
@@ -173,6 +173,7 @@ impl Report {
             Outcome::Compacted { bytes_before, bytes_after } => {
                 format!("{name}: compacted from {} to {}", bytes(*bytes_before), bytes(*bytes_after))
             }
+            Outcome::Wiped => format!("{name}: wiped deleted data in place; the volume has no room for a compaction"),
             Outcome::Failed(why) => format!("{name}: {why}"),
         }
     }
@@ -183,6 +184,7 @@ impl Report {
             Outcome::Compacted { bytes_before, bytes_after } => {
                 json!({"cell": cell, "replica": replica, "bytesBefore": bytes_before, "bytesAfter": bytes_after})
             }
+            Outcome::Wiped => json!({"cell": cell, "replica": replica, "wipedInPlace": true}),
             Outcome::Failed(why) => json!({"cell": cell, "replica": replica, "error": why}),
         }
     }

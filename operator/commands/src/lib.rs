@@ -19,6 +19,7 @@ mod homes;
 mod leaders;
 mod locate;
 mod note;
+pub mod promote;
 mod pushes;
 pub mod restore;
 mod revoke;

@@ -143,6 +143,13 @@ pub(crate) enum Command {
   kubectl chat cold verify -n chat"
     )]
     Cold(operator_commands::cold::ColdCommand),
+    /// Make a restored or copied cluster replace its original
+    ///
+    /// The cluster takes over its stores, and begins to call push providers, the hook and webhooks. The original stops serving when it
+    /// finds that in a store, and this cannot be undone.
+    #[command(after_help = "Examples:
+  kubectl chat promote -n chat")]
+    Promote,
     /// Check the attachment store for orphaned and missing objects
     #[command(
         subcommand,

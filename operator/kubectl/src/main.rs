@@ -66,6 +66,7 @@ async fn run(cluster: &cli::ClusterArgs, command: Command) -> anyhow::Result<Exi
         Command::Users(command) => command::users::run(connect, command).await,
         Command::Files(command) => command::files::run(connect().await?, command).await,
         Command::Compact(args) => command::compact::run(connect().await?, &args).await,
+        Command::Promote => command::promote::run(connect().await?).await,
         Command::Cold(command) => command::cold::run(connect().await?, command).await,
         Command::Bundle(args) => command::bundle::run(&connect().await?, &args).await,
     }

@@ -105,6 +105,10 @@ pub enum Verb {
         cell: CellName,
         leader: ReplicaName,
     },
+    /// Tells a replica that started as a guest that its cluster was promoted.
+    Promote {
+        replica: ReplicaName,
+    },
     /// Stops managing a decommissioned cell of which only records are left.
     ForgetCell {
         cell: CellName,
@@ -205,6 +209,8 @@ pub enum Gate {
     RestoreNotFollowed,
     /// A new cluster would start empty although its store holds a backup, or may hold one.
     StoreHoldsBackup,
+    /// Another cluster has succeeded this one in a store.
+    Replaced,
 }
 
 impl Gate {
@@ -216,6 +222,7 @@ impl Gate {
             Self::ReplicaFailed => "ReplicaFailed",
             Self::NoTarget => "NobodyTakes",
             Self::RolledBack => "RolledBack",
+            Self::Replaced => "Replaced",
             Self::ReleaseSkipped => "ReleaseSkipped",
             Self::RestoreFailed => "RestoreFailed",
             Self::RestoreNotFollowed => "RestoreNotFollowed",
@@ -245,6 +252,7 @@ impl Verb {
             Self::AbortMove { .. } => "TakeBack",
             Self::Activate { .. } => "Activate",
             Self::Decommission { .. } => "Retire",
+            Self::Promote { .. } => "Promote",
             Self::ForgetCell { .. } => "ForgetCell",
             Self::RecordRestore(_) => "RecordRestore",
             Self::RestoreStep { .. } => "RestoreStep",
@@ -275,6 +283,7 @@ impl fmt::Display for Verb {
             Self::Move { cell, range, to, .. } => write!(f, "move {range} from {cell} to {to}"),
             Self::AbortMove { cell, range, .. } => write!(f, "abort the move of {range} from {cell}"),
             Self::Activate { cell, level, .. } => write!(f, "raise {cell} to feature level {level}"),
+            Self::Promote { replica } => write!(f, "promote {replica}"),
             Self::Decommission { cell, .. } => write!(f, "decommission {cell}"),
             Self::ForgetCell { cell } => write!(f, "remove {cell} from the cluster state"),
             Self::RecordRestore(restore) => write!(f, "record the restore phase {}", restore.phase),

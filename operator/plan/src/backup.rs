@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use cell_types::ReplicaName;
+use cell_types::cold::ColdProblem;
 use cell_types::restore::{BackupProblem, StoreUse};
 use cell_types::{CellName, MovePhase, MoveStatus, Timestamp};
 
@@ -90,7 +91,11 @@ pub(crate) fn condition(desired: &Desired, observed: &Observed) -> Condition {
 }
 
 fn problem(name: &CellName, state: &ObservedCell) -> Option<(&'static str, String)> {
-    let (problem, why) = state.backup()?.problem.as_ref()?;
+    let Some((problem, why)) = &state.backup()?.problem else {
+        // A restore would lack that history.
+        let (_, why) = state.cold()?.problem.as_ref().filter(|(problem, _)| *problem >= ColdProblem::Damaged)?;
+        return Some(("Damaged", format!("{name}: {why}")));
+    };
     let reason = match problem {
         BackupProblem::StoreUnreachable => "StoreUnreachable",
         BackupProblem::StoreInUse => "StoreInUse",
@@ -178,6 +183,12 @@ pub(crate) fn keep_pieces(cells: &Cells<'_>, cell: &Cell<'_>) -> Option<Vec<Acti
 /// A cell that runs on old volumes stays stopped until an administrator decides what it continues from.
 pub(crate) fn rolled_back(cell: &Cell<'_>) -> Option<Action> {
     let name = &cell.name;
+    if let Some(successor) = cell.statuses().find_map(|(_, status)| status.durability.successor.as_ref()) {
+        let remedy = "Delete this cluster. To go back to this site, restore a new cluster from the successor's backup"
+            .to_owned();
+        let verb = Verb::Blocked { gate: Gate::Replaced, object: Object::Cell(name.clone()), remedy };
+        return Some(Action { verb, why: format!("this cluster was replaced by {successor}") });
+    }
     let why = format!("{name} was rolled back and has stopped serving: {}", cell.observed.rolled_back()?);
     Some(choose_source(name, why))
 }

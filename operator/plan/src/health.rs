@@ -8,7 +8,7 @@ use crate::cell::{Cell, Purpose};
 use crate::cells::Cells;
 use crate::load_map::LoadMap;
 use crate::{
-    Action, Desired, Observed, Policy, Verb, backend, backup, balance, deleting, drain, key_set, ownership,
+    Action, Desired, Observed, Policy, Verb, backend, backup, balance, custody, deleting, drain, key_set, ownership,
     plan_with_policy, relief, restore, rolling_update, space,
 };
 
@@ -57,6 +57,10 @@ pub enum ConditionKind {
     AttachmentsOwned,
     /// Present while cold storage is in use: its store works, and every segment is whole. It does not affect `Ready`.
     ColdStorageHealthy,
+    /// Present, false and first, while the cluster is a guest or has a successor.
+    Owner,
+    /// Present, and false, while deleted data has been on a volume for more than a week. It does not affect `Ready`.
+    Wiped,
 }
 
 impl Health {
@@ -80,8 +84,13 @@ fn assess_except(desired: &Desired, observed: &Observed, is_exempt: fn(&Cell<'_>
     // An administrator may have requested a move that unbalances the load, and such a move is not aborted.
     let actions = plan_with_policy(desired, observed, Policy::Manual);
     let cells = Cells::of(desired, observed);
-    let mut conditions = vec![
-        restore::not_ready(desired, observed).unwrap_or_else(|| ready(&cells.all, is_exempt)),
+    let mut conditions = Vec::from_iter(custody::condition(observed));
+    let replaced = |message| Condition { kind: ConditionKind::Ready, holds: false, reason: "Replaced", message };
+    conditions.extend([
+        custody::replaced(observed)
+            .map(replaced)
+            .or_else(|| restore::not_ready(desired, observed))
+            .unwrap_or_else(|| ready(&cells.all, is_exempt)),
         progressing(&cells.all, &actions, desired.updates),
         degraded(&cells.all, &actions),
         balanced(&cells, desired.balance),
@@ -89,11 +98,19 @@ fn assess_except(desired: &Desired, observed: &Observed, is_exempt: fn(&Cell<'_>
         key_set::condition(desired, &cells.all),
         relief::condition(&cells),
         backup::condition(desired, observed),
-    ];
+    ]);
     conditions.extend(backend::condition(desired, observed));
     conditions.extend(backup::foreign_files(observed));
     conditions.extend(crate::cold::condition(desired, observed));
+    conditions.extend(wipe_overdue(observed));
     Health { conditions }
+}
+
+fn wipe_overdue(observed: &Observed) -> Option<Condition> {
+    let mut statuses = observed.cells.values().flat_map(crate::ObservedCell::statuses);
+    let message = statuses
+        .find_map(|(replica, status)| Some(format!("{replica}: {}", status.durability.wipe_overdue.as_ref()?)))?;
+    Some(Condition { kind: ConditionKind::Wiped, holds: false, reason: "Overdue", message })
 }
 
 fn ready(cells: &[Cell<'_>], is_exempt: fn(&Cell<'_>) -> bool) -> Condition {

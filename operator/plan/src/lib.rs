@@ -15,6 +15,7 @@ pub mod capacity;
 mod cell;
 mod cells;
 mod cold;
+pub mod custody;
 mod decommission;
 mod deleting;
 pub mod desired;
@@ -78,6 +79,7 @@ fn plan_with_policy(desired: &Desired, observed: &Observed, moves: Policy) -> Ve
         return vec![order];
     }
     let mut actions = Vec::from_iter(restore::not_followed(desired, observed));
+    actions.extend(custody::spread_promotion(observed));
     actions.extend(cells.all.iter().flat_map(|cell| reconcile_cell(&cells, cell, levels)));
     actions.extend(cells.all.iter().filter_map(deleting::rebuild));
     actions.extend(level::activate(&cells, desired, observed, levels));

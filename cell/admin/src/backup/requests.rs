@@ -81,6 +81,7 @@ impl From<Loaded> for wire::Loaded {
             erased_at: loaded.erasures.iter().map_while(|user| Some(loaded.erased_at.get(user)?.as_millis())).collect(),
             last_owned: loaded.last_owned.into_iter().map(Into::into).collect(),
             notes_error: loaded.notes_error,
+            warning: loaded.warning,
         }
     }
 }
@@ -102,6 +103,7 @@ impl TryFrom<wire::Loaded> for Loaded {
             erasures: parse_all("erasures", &loaded.erasures)?,
             last_owned: parse_ranges(loaded.last_owned)?,
             notes_error: loaded.notes_error,
+            warning: loaded.warning,
         })
     }
 }

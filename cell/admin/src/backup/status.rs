@@ -1,5 +1,6 @@
 //! Converts the status fields for backup and restore between wire types and domain types.
 
+use cell_types::custody::Standing;
 use cell_types::restore::{
     BackupProblem, BackupProgress, BackupStatus, CellRestore, CopiedVolume, Load, LoadState, RestoreStage, StoreUse,
     Verification,
@@ -32,6 +33,13 @@ impl From<Durability> for wire::Durability {
             }),
             foreign_files: durability.foreign_files,
             rolled_back: durability.rolled_back,
+            standing: if durability.standing == Standing::Owner {
+                String::new()
+            } else {
+                durability.standing.to_string()
+            },
+            successor: durability.successor,
+            wipe_overdue: durability.wipe_overdue,
         }
     }
 }
@@ -58,6 +66,14 @@ impl TryFrom<wire::Durability> for Durability {
             }),
             foreign_files: durability.foreign_files,
             rolled_back: durability.rolled_back,
+            // The standing of a later release is at least no owner's.
+            standing: if durability.standing.is_empty() {
+                Standing::Owner
+            } else {
+                durability.standing.parse().unwrap_or(Standing::Guest)
+            },
+            successor: durability.successor,
+            wipe_overdue: durability.wipe_overdue,
         })
     }
 }

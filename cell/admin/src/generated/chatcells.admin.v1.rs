@@ -578,6 +578,15 @@ pub struct Durability {
     /// From the leader, while cold storage is on.
     #[prost(message, optional, tag = "11")]
     pub cold: ::core::option::Option<ColdStatus>,
+    /// `guest`, `heir` or `promoted`. Empty for an owner.
+    #[prost(string, tag = "12")]
+    pub standing: ::prost::alloc::string::String,
+    /// The cluster that has succeeded this one in a store.
+    #[prost(string, optional, tag = "13")]
+    pub successor: ::core::option::Option<::prost::alloc::string::String>,
+    /// Why deleted data may have been on this volume for too long.
+    #[prost(string, optional, tag = "14")]
+    pub wipe_overdue: ::core::option::Option<::prost::alloc::string::String>,
     /// From an empty replica whose backup store is a folder or a bucket.
     #[prost(oneof = "durability::StoreUse", tags = "7, 8, 9")]
     pub store_use: ::core::option::Option<durability::StoreUse>,
@@ -617,7 +626,7 @@ pub struct ColdStatus {
     pub seal: ::core::option::Option<ColdRun>,
     #[prost(message, optional, tag = "12")]
     pub verify: ::core::option::Option<ColdRun>,
-    #[prost(oneof = "cold_status::Problem", tags = "7, 8, 9, 10")]
+    #[prost(oneof = "cold_status::Problem", tags = "7, 8, 9, 10, 13")]
     pub problem: ::core::option::Option<cold_status::Problem>,
 }
 /// Nested message and enum types in `ColdStatus`.
@@ -632,6 +641,8 @@ pub mod cold_status {
         Damaged(::prost::alloc::string::String),
         #[prost(string, tag = "10")]
         StoreChanged(::prost::alloc::string::String),
+        #[prost(string, tag = "13")]
+        StoreInUse(::prost::alloc::string::String),
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -657,6 +668,17 @@ pub struct ColdRequest {
     /// Otherwise the cell seals what is due.
     #[prost(bool, tag = "2")]
     pub verify: bool,
+    /// Seals, and replaces the messages that are missing or damaged with placeholders.
+    #[prost(bool, tag = "3")]
+    pub lose: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PromoteRequest {
+    #[prost(message, optional, tag = "1")]
+    pub fence: ::core::option::Option<Fence>,
+    /// Whether the replica takes the stores first. Otherwise another replica has taken them.
+    #[prost(bool, tag = "2")]
+    pub take_stores: bool,
 }
 /// A volume that is not the one on which the replica last ran.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -733,6 +755,9 @@ pub struct Loaded {
     /// When each of `erasures` ended, in Unix milliseconds.
     #[prost(uint64, repeated, tag = "8")]
     pub erased_at: ::prost::alloc::vec::Vec<u64>,
+    /// What the loaded state refers to and cannot find.
+    #[prost(string, optional, tag = "9")]
+    pub warning: ::core::option::Option<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Revocation {
@@ -887,11 +912,14 @@ pub struct CompactionResponse {
     pub completed: u64,
     #[prost(uint64, tag = "6")]
     pub failed: u64,
+    /// Seconds since the start of the last wipe.
+    #[prost(uint64, tag = "10")]
+    pub unwiped_s: u64,
     /// Absent while idle.
     #[prost(oneof = "compaction_response::Phase", tags = "3, 4")]
     pub phase: ::core::option::Option<compaction_response::Phase>,
     /// Of the newest compaction that has ended.
-    #[prost(oneof = "compaction_response::Last", tags = "7, 8")]
+    #[prost(oneof = "compaction_response::Last", tags = "7, 8, 9")]
     pub last: ::core::option::Option<compaction_response::Last>,
 }
 /// Nested message and enum types in `CompactionResponse`.
@@ -911,6 +939,9 @@ pub mod compaction_response {
         Compacted(super::Compacted),
         #[prost(string, tag = "8")]
         Failure(::prost::alloc::string::String),
+        /// Deleted data was overwritten in place.
+        #[prost(message, tag = "9")]
+        Wiped(super::Empty),
     }
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1665,6 +1696,28 @@ pub mod admin_client {
                 .insert(GrpcMethod::new("chatcells.admin.v1.Admin", "Cold"));
             self.inner.unary(req, path, codec).await
         }
+        /// Makes this replica of a guest act as the owner of the stores and of the outside world.
+        pub async fn promote(
+            &mut self,
+            request: impl tonic::IntoRequest<super::PromoteRequest>,
+        ) -> std::result::Result<tonic::Response<super::Empty>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/chatcells.admin.v1.Admin/Promote",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("chatcells.admin.v1.Admin", "Promote"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Requests one, or joins the one that is under way.
         pub async fn compact(
             &mut self,
@@ -1819,6 +1872,11 @@ pub mod admin_server {
             &self,
             request: tonic::Request<super::ColdRequest>,
         ) -> std::result::Result<tonic::Response<super::BackupResponse>, tonic::Status>;
+        /// Makes this replica of a guest act as the owner of the stores and of the outside world.
+        async fn promote(
+            &self,
+            request: tonic::Request<super::PromoteRequest>,
+        ) -> std::result::Result<tonic::Response<super::Empty>, tonic::Status>;
         /// Requests one, or joins the one that is under way.
         async fn compact(
             &self,
@@ -2628,6 +2686,49 @@ pub mod admin_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ColdSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/chatcells.admin.v1.Admin/Promote" => {
+                    #[allow(non_camel_case_types)]
+                    struct PromoteSvc<T: Admin>(pub Arc<T>);
+                    impl<T: Admin> tonic::server::UnaryService<super::PromoteRequest>
+                    for PromoteSvc<T> {
+                        type Response = super::Empty;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::PromoteRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::promote(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = PromoteSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

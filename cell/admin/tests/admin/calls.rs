@@ -233,6 +233,9 @@ fn durability() -> Durability {
         log_term: 4,
         copied: Some(CopiedVolume { is_foreign: true, now: Timestamp::from_millis(3), backup_end: Ok(8) }),
         store_use: Some(StoreUse::Occupied("chat".into())),
+        standing: cell_types::custody::Standing::Heir,
+        successor: Some("the cluster other".into()),
+        wipe_overdue: Some("for 8 days".into()),
         foreign_files: Some("another cluster owns the bucket".into()),
     }
 }
@@ -246,6 +249,7 @@ fn loaded() -> Loaded {
         revocations: vec![Revocation { user, device, before: Timestamp::from_millis(10) }],
         erasures: vec!["bob".parse().unwrap()],
         erased_at: [("bob".parse().unwrap(), Timestamp::from_millis(7))].into(),
+        warning: Some("a segment is missing".to_owned()),
         notes_error: Some("the store is down".to_owned()),
         last_owned: vec![KeyRange::of_slice(1)],
     }

@@ -112,6 +112,9 @@ pub struct Found {
     /// The `cursor` of the next page, or `null` after the last one.
     #[schema(required)]
     pub next: Option<String>,
+    /// Present if this page has skipped old history that cannot be read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub incomplete: Option<bool>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]

@@ -118,6 +118,8 @@ pub(crate) struct Message {
     deleted: Option<bool>,
     /// Only in a user's conversation list: that user has hidden the message.
     hidden: Option<bool>,
+    /// A placeholder for a message whose sealed history was declared lost. `from` is no user, and `ts` is approximate.
+    lost: Option<bool>,
     system: Option<bool>,
     /// The `cseq` of the message that this one replies to.
     re: Option<u64>,

@@ -112,3 +112,34 @@ fn malformed_locations_are_refused_with_their_cause() {
     assert_eq!(bucket.with_region(Some("example.org/")), Err(Error::Region));
     assert_eq!(Location::Cells.with_endpoint(Some("https://host")), Err(Error::NotS3));
 }
+
+#[tokio::test]
+async fn every_predecessor_finds_its_successor_and_no_other_cluster_does() {
+    let store = MemoryStore::default();
+    let [first, second, third, other] = [1, 2, 3, 4].map(|uid| ClusterFile { cluster: "chat".parse().unwrap(), uid });
+    for owner in [&first, &second, &third, &third] {
+        owner.succeed(&store).await.unwrap();
+    }
+
+    for (cluster, successor) in [(&first, Some(&third)), (&second, Some(&third)), (&third, None), (&other, None)] {
+        assert_eq!(cluster.successor(&store).await.unwrap().as_ref(), successor);
+    }
+}
+
+#[test]
+fn a_folder_that_hangs_leaves_threads_for_other_work() {
+    let runtime = tokio::runtime::Builder::new_current_thread().max_blocking_threads(40).enable_all().build().unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    assert!(std::process::Command::new("mkfifo").arg(folder.path().join("hung")).status().unwrap().success());
+    let (store, patience) = (FolderStore::new(folder.path()), std::time::Duration::from_millis(5));
+
+    let has_thread = runtime.block_on(async {
+        for _ in 0..50 {
+            assert!(tokio::time::timeout(patience, store.get("hung")).await.is_err());
+        }
+        tokio::time::timeout(patience * 1_000, tokio::task::spawn_blocking(|| ())).await.is_ok()
+    });
+
+    runtime.shutdown_background();
+    assert!(has_thread);
+}

@@ -9,7 +9,7 @@ use cell_types::{ConversationId, PlacementKey};
 
 use super::frame::{self, Frame};
 use super::walk::{CONTENT_LEN, EXTENT_BLOCKS_MAX};
-use super::{Damaged, Fetch, Loaded, cipher, digest, postings};
+use super::{Damaged, Fetch, Loaded, Span, cipher, digest, postings};
 use crate::record::{ColdCommand, Command, SealStep};
 use crate::row::{BlockMark, Conversation, Extent, FrameMark, MessageBlock, Place, Secret, SegmentId};
 use crate::store::Row;
@@ -38,6 +38,8 @@ pub struct Job {
     /// More blocks may be due after these.
     pub(super) is_cut: bool,
     pub fetches: Vec<Fetch>,
+    /// If there are any, the job is needed only if they show that [`Self::removes_data`].
+    pub earlier_versions: Vec<Fetch>,
 }
 
 impl Job {
@@ -52,6 +54,7 @@ impl Job {
             replaces,
             is_cut: false,
             fetches,
+            earlier_versions: Vec::new(),
         }
     }
 
@@ -71,6 +74,18 @@ impl Job {
 
     pub fn home(&self) -> PlacementKey {
         self.conversation.home()
+    }
+
+    /// The blocks of one of its fetches.
+    pub fn span_of(&self, fetch: &Fetch) -> Span {
+        Span { conversation: self.conversation, blocks: fetch.blocks() }
+    }
+
+    /// Whether the sealed copies of its thawed blocks have anything that was deleted or replaced since.
+    pub fn removes_data(&self, earlier_versions: &[Loaded]) -> bool {
+        let frames = || earlier_versions.iter().flat_map(|loaded| &loaded.0).filter_map(|content| content.frame());
+        let sealed = |number| frames().find_map(|frame| frame.whole(number));
+        self.hot.iter().any(|(number, hot)| sealed(*number).is_none_or(|sealed| !hot.only_adds_to(&sealed)))
     }
 
     fn content(&self, loaded: &[Loaded]) -> Option<Vec<Arc<MessageBlock>>> {

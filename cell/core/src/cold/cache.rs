@@ -14,6 +14,8 @@ const MEMORY_MAX: usize = 32 << 20;
 pub(crate) enum Content {
     Frame(Frame),
     Postings(Postings),
+    /// A request has failed to fetch the part. This lasts only as long as that request.
+    Unreadable,
 }
 
 /// A part also stays for as long as a request holds it, so that a request that needs many parts finishes whatever others fetch.
@@ -37,6 +39,7 @@ impl Cache {
         let memory = match &**content {
             Content::Frame(frame) => frame.memory(),
             Content::Postings(postings) => postings.memory(),
+            Content::Unreadable => 0,
         };
         let (mut parts, mut evicted) = (self.lock(), Vec::new());
         parts.by_place.insert(place, Arc::downgrade(content));
@@ -48,15 +51,31 @@ impl Cache {
             parts.memory -= memory;
             evicted.push(oldest);
         }
-        if parts.by_place.len() > 2 * parts.recent.len() + 64 {
-            parts.by_place.retain(|_, content| content.strong_count() > 0);
-        }
+        parts.prune();
         // Freeing takes longer than everything above.
         drop(parts);
     }
 
+    /// Does nothing if another request has fetched the part.
+    pub(super) fn mark_unreadable(&self, place: Place) -> Arc<Content> {
+        let mut parts = self.lock();
+        let known = parts.by_place.entry(place).or_default();
+        let content = known.upgrade().unwrap_or_else(|| Arc::new(Content::Unreadable));
+        *known = Arc::downgrade(&content);
+        parts.prune();
+        content
+    }
+
     fn lock(&self) -> MutexGuard<'_, Parts> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Parts {
+    fn prune(&mut self) {
+        if self.by_place.len() > 2 * self.recent.len() + 64 {
+            self.by_place.retain(|_, content| content.strong_count() > 0);
+        }
     }
 }
 

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use cell_types::{ConversationId, Cseq, UserId};
+use cell_types::{ConversationId, Cseq, Eseq, UserId};
 
 use super::{MessageBlocks, Span, frame};
 use crate::record::{ColdCommand, Command};
-use crate::row::{MessageBlock, MessageBlockKey, Segment, SegmentId};
+use crate::row::{BlockMark, ERASED, Erasing, MessageBlock, MessageBlockKey, Segment, SegmentId};
 use crate::store::Row;
+use crate::stored::{Message, MessageFlags};
 use crate::tables::expect_row;
 use crate::{Error, State};
 
@@ -16,6 +17,26 @@ const THAW_LEN: usize = 256 << 10;
 
 /// The blocks that one read of an erasure passes over.
 const SKIPPED_MAX: u64 = 256;
+
+/// The placeholders of one command.
+const LOST_BLOCKS_MAX: usize = 128;
+
+/// The sender of a placeholder.
+const NOBODY: &str = "(lost)";
+
+/// An erasure that has passed over a conversation's sealed blocks.
+pub struct PendingErasure {
+    pub(super) conversation: ConversationId,
+    pub(super) erasing: Erasing,
+    /// The earlier blocks have nothing of the user.
+    pub(super) next: u64,
+}
+
+pub enum ErasureStep {
+    /// Thawing erases these blocks. There may be none.
+    Thaw(Span),
+    End(Command),
+}
 
 impl State {
     /// The command that thaws the next blocks of a span. `None` if all are hot.
@@ -36,11 +57,56 @@ impl State {
             whole.write(&mut bytes);
             len += bytes.len();
             thawed.push((block, bytes.into()));
-            if len >= THAW_LEN {
+            // Each block may cause the events of an erasure.
+            if len >= THAW_LEN || !conversation.erasing.is_empty() {
                 break;
             }
         }
         Ok(Some(ColdCommand::Thaw(*id, extent.place, thawed).into()))
+    }
+
+    /// Like [`Self::thaw`], with placeholders for blocks that are lost.
+    pub fn thaw_lost(&self, Span { conversation: id, blocks }: &Span) -> Result<Option<Command>, Error> {
+        let Some(conversation) = self.tables.conversations.get(id)?.filter(|_| self.owns(id.home())) else {
+            return Ok(None);
+        };
+        let blocks = blocks.start.max(conversation.floor_block())..blocks.end;
+        let extents = self.tables.extents_in(*id, blocks.clone())?;
+        let Some(extent) = extents.iter().find(|extent| extent.has_cold(blocks.clone())) else { return Ok(None) };
+        let cold = blocks.filter_map(|block| Some((block, *extent.mark(block).filter(|mark| !mark.is_hot)?)));
+        let rows = cold.take(LOST_BLOCKS_MAX).map(|(block, mark)| (block, placeholders(block, mark))).collect();
+        Ok(Some(ColdCommand::Thaw(*id, extent.place, rows).into()))
+    }
+
+    /// Whether the user's erasure has passed over sealed blocks of the conversation, and they have not been read since.
+    pub fn is_erasing_sealed(&self, user: &UserId, id: ConversationId) -> Result<bool, Error> {
+        Ok(self.tables.conversations.get(&id)?.is_some_and(|row| row.erasing.iter().any(|it| it.user == *user)))
+    }
+
+    /// The next step of an erasure that has passed over sealed blocks. It changes `pending` only if it succeeds.
+    pub fn continue_erasure(&self, pending: &mut PendingErasure) -> Result<ErasureStep, Error> {
+        let (id, Erasing { user, upto }) = (pending.conversation, &pending.erasing);
+        let end = ErasureStep::End(ColdCommand::Erased(id, pending.erasing.clone()).into());
+        let Some(conversation) = self.tables.conversations.get(&id)?.filter(|_| self.owns(id.home())) else {
+            return Ok(end);
+        };
+        let first = pending.next.max(conversation.floor_block());
+        let last = conversation.hot_block().min(upto.get().div_ceil(MessageBlock::LEN));
+        if first >= last || conversation.is_deleted {
+            return Ok(end);
+        }
+        let (extent, mut reader) = (self.tables.extent_of(id, first)?, MessageBlocks::of(&self.tables, id));
+        let blocks = first..last.min(extent.end()).min(first + frame::BLOCKS_MAX as u64);
+        let mut thawed = blocks.end..blocks.end;
+        for block in blocks.filter(|block| extent.has_cold(*block..*block + 1)) {
+            let frame = reader.frame(&conversation, block, block..extent.end())?;
+            if expect_row(frame.whole(block), "message")?.has_data_of(user) {
+                thawed = block..block + 1;
+                break;
+            }
+        }
+        pending.next = thawed.end;
+        Ok(ErasureStep::Thaw(Span { conversation: id, blocks: thawed }))
     }
 
     /// Lets an erasure pass over sealed blocks that have nothing of the user, which it would otherwise thaw. Returns the message after
@@ -84,4 +150,27 @@ impl State {
     pub fn segment(&self, id: SegmentId) -> Result<Option<Arc<Segment>>, Error> {
         Ok(self.tables.segments.get(&id)?.filter(|_| self.owns(id.home)))
     }
+}
+
+/// The row of a lost block. Each message has the time of the block's last one.
+fn placeholders(block: u64, mark: BlockMark) -> bytes::Bytes {
+    let (mut row, mut bytes) = (MessageBlock::default(), Vec::new());
+    for number in 1..=MessageBlock::LEN {
+        let message = Message {
+            cseq: Cseq::new(block * MessageBlock::LEN + number),
+            eseq: Eseq::new((mark.eseq.get() + number).saturating_sub(MessageBlock::LEN)),
+            sender: NOBODY.parse().expect("it is short and printable"),
+            mid: None,
+            ts: mark.ts,
+            body: None,
+            flags: MessageFlags { system: true, lost: true, ..MessageFlags::default() },
+            revision: 0,
+            re: None,
+            reactions: Vec::new(),
+            exp: None,
+        };
+        row.push(Arc::new(message), ERASED);
+    }
+    row.write(&mut bytes);
+    bytes.into()
 }

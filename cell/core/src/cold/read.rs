@@ -29,6 +29,8 @@ pub struct Span {
 pub struct Need {
     pub(crate) span: Span,
     pub fetches: Vec<Fetch>,
+    /// A fetch of the block that the read lacks has just failed.
+    pub is_unreadable: bool,
 }
 
 /// One request to the store: adjacent parts of an extent.
@@ -48,6 +50,12 @@ pub fn faulted<T>(result: Result<T, Error>) -> Result<Result<T, Need>, Error> {
     match result {
         Err(Error::Sealed(need)) => Ok(Err(*need)),
         result => result.map(Ok),
+    }
+}
+
+impl Need {
+    pub(crate) fn error(span: Span, fetches: Vec<Fetch>) -> Error {
+        Error::Sealed(Box::new(Self { span, fetches, is_unreadable: false }))
     }
 }
 
@@ -72,6 +80,21 @@ impl Fetch {
     pub fn bytes(&self) -> Range<usize> {
         let start = self.parts[0].place.offset as usize;
         start..start + self.parts.iter().map(|part| part.len as usize).sum::<usize>()
+    }
+
+    /// Lets reads continue without these parts, until the result is dropped.
+    pub fn mark_unreadable(&self) -> Loaded {
+        let mark = |part: &Part| Some(self.cache.as_ref()?.mark_unreadable(part.place));
+        Loaded(self.parts.iter().filter_map(mark).collect())
+    }
+
+    /// One request for each part.
+    pub fn split(&self) -> impl Iterator<Item = Self> {
+        self.parts.iter().map(|part| Self { secret: self.secret, parts: vec![part.clone()], cache: self.cache.clone() })
+    }
+
+    pub(super) fn blocks(&self) -> Range<u64> {
+        self.parts[0].blocks.start..self.parts[self.parts.len() - 1].blocks.end
     }
 
     /// Decrypts and decodes [`Self::bytes`] of the segment.
@@ -104,6 +127,15 @@ impl Conversation {
         self.floor_block().max(self.sealed.get() / MessageBlock::LEN)
     }
 
+    /// A sealed block as readers may see it.
+    pub(crate) fn redact(&self, mut block: Arc<MessageBlock>) -> Arc<MessageBlock> {
+        if self.is_deleted {
+            Arc::make_mut(&mut block).remove_bodies();
+        }
+        self.erasing.iter().for_each(|erasing| Arc::make_mut(&mut block).hide_data_of(erasing));
+        block
+    }
+
     /// Whether an extent has this block. It may have a row too.
     pub(crate) fn is_sealed(&self, block: u64) -> bool {
         (self.floor_block()..self.hot_block()).contains(&block)
@@ -131,7 +163,7 @@ impl Tables {
         let [first, last] = [first, last].map(|cseq| MessageBlockKey::of(id, cseq).block);
         let blocks = first.max(conversation.floor_block())..conversation.hot_block().min(last + 1);
         if self.extents_in(id, blocks.clone())?.iter().any(|extent| extent.has_cold(blocks.clone())) {
-            return Err(Error::Sealed(Box::new(Need { span: Span { conversation: id, blocks }, fetches: Vec::new() })));
+            return Err(Need::error(Span { conversation: id, blocks }, Vec::new()));
         }
         Ok(())
     }
@@ -185,13 +217,10 @@ impl<'a> MessageBlocks<'a> {
         let Some(conversation) = self.tables.conversations.get(&self.id)?.filter(|it| it.is_sealed(block)) else {
             return Ok(None);
         };
-        let mut sealed = Arc::clone(expect_row(self.frame(&conversation, block, ahead)?.get(block), "message")?);
+        let sealed = Arc::clone(expect_row(self.frame(&conversation, block, ahead)?.get(block), "message")?);
         // The frame stays in memory until the read ends.
         self.decoded_bytes += sealed.decoded_len();
-        if conversation.is_deleted {
-            Arc::make_mut(&mut sealed).remove_bodies();
-        }
-        Ok(Some(sealed))
+        Ok(Some(conversation.redact(sealed)))
     }
 
     pub(super) fn frame(
@@ -213,7 +242,8 @@ impl<'a> MessageBlocks<'a> {
 
     fn need(&self, conversation: &Conversation, block: u64, ahead: Range<u64>) -> Result<Need, Error> {
         let span = Span { conversation: self.id, blocks: block..block + 1 };
-        let Some(cache) = &self.tables.cache else { return Ok(Need { span, fetches: Vec::new() }) };
+        let is_unreadable = matches!(self.frame.as_deref(), Some(Content::Unreadable));
+        let Some(cache) = &self.tables.cache else { return Ok(Need { span, fetches: Vec::new(), is_unreadable }) };
         let ahead = if ahead.is_empty() { block..block } else { ahead };
         let blocks = ahead.start.min(block).max(conversation.floor_block())..ahead.end.max(block + 1);
         let (mut fetches, mut room) = (Vec::new(), AHEAD_LEN_MAX);
@@ -226,6 +256,6 @@ impl<'a> MessageBlocks<'a> {
             };
             fetches.extend(Fetch::of(&extent, extent.frame_parts().filter(is_wanted), Some(cache)));
         }
-        Ok(Need { span, fetches })
+        Ok(Need { span, fetches, is_unreadable })
     }
 }

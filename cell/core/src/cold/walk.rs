@@ -8,14 +8,14 @@ use std::time::Duration;
 use bytes::Bytes;
 use cell_types::{ConversationId, OwnedRange, Timestamp};
 
-use super::{Job, Span};
+use super::{Fetch, Job, PendingErasure, Span};
 use crate::command::next_entity;
 use crate::row::{Conversation, Expiring, Extent, Live, MessageBlock, MessageBlockKey, SegmentId};
 use crate::store::{Disk, Entity, Row};
 use crate::tables::{Tables, expect_row};
 use crate::{Error, State};
 
-/// 16,384 messages. A change to one of them rewrites all.
+/// 16,384 messages. They share a key, so the deletion of one rewrites all.
 pub(super) const EXTENT_BLOCKS_MAX: u64 = 1_024;
 
 /// The text that a job takes from rows, and about that of an extent.
@@ -36,6 +36,10 @@ const ENTITIES_MAX: usize = 2_000;
 /// An extent is rewritten once retention has removed a part of it this long ago.
 const TRIMMED_FOR: Duration = Duration::from_hours(30 * 24);
 
+/// Blocks that have only gained reactions stay on the volume until they are one in this many of their extent. So a rewrite costs a
+/// bounded multiple of the changes that cause it.
+const THAWED_SHARE: usize = 8;
+
 /// The blocks that are thawed for one sweep.
 const SWEPT_BLOCKS_MAX: u64 = 256;
 
@@ -45,6 +49,8 @@ pub struct Rules {
     pub after: Duration,
     /// Segments whose extents must move to new ones.
     pub repack: BTreeSet<SegmentId>,
+    /// The volume is nearly full, so every thawed block must leave it.
+    pub needs_room: bool,
 }
 
 /// Where a walk continues. The default is the beginning.
@@ -64,6 +70,7 @@ pub struct Step {
     pub jobs: Vec<Job>,
     /// Entities for [`crate::Command::SweepDue`] that cannot be sealed further before it, each with the blocks that it needs thawed.
     pub sweeps: Vec<(Bytes, Span)>,
+    pub erasures: Vec<PendingErasure>,
     pub live: BTreeMap<SegmentId, Live>,
     /// `None` at the end of the range.
     pub next: Option<Cursor>,
@@ -76,7 +83,8 @@ impl State {
 
     /// The sealed blocks that the sweep needs after those of [`Step::sweeps`].
     pub fn next_to_sweep(&self, swept: &Span, now: Timestamp) -> Result<Option<Span>, Error> {
-        let (id, rules) = (swept.conversation, &Rules { now, after: Duration::ZERO, repack: BTreeSet::new() });
+        let (id, rules) =
+            (swept.conversation, &Rules { now, after: Duration::ZERO, repack: BTreeSet::new(), needs_room: false });
         let Some(conversation) = self.tables.conversations.get(&id)?.filter(|_| self.owns(id.home())) else {
             return Ok(None);
         };
@@ -140,6 +148,8 @@ impl Visit<'_> {
         let mut extents = self.tables.extents_in(self.id, next..hot)?;
         if from.is_none() {
             extents.iter().for_each(|extent| *step.live.entry(extent.place.segment).or_default() += extent.live(floor));
+            let pending = |erasing| PendingErasure { conversation: self.id, erasing, next: floor };
+            step.erasures.extend(self.conversation.erasing.iter().cloned().map(pending));
             step.sweeps.extend(
                 self.sweep()?.map(|span| (Bytes::copy_from_slice(Entity::conversation(self.id).as_bytes()), span)),
             );
@@ -152,9 +162,18 @@ impl Visit<'_> {
             let merged = extents.split_off(extents.len() - mergeable(&extents, new.blocks.end - new.blocks.start));
             self.add_extents(&mut new, merged)?;
         }
-        for extent in extents.into_iter().filter(|extent| self.is_stale(extent)) {
+        for extent in extents {
+            let is_thawed = |block: &u64| *block >= floor && extent.mark(*block).is_some_and(|mark| mark.is_hot);
+            let (thawed, is_stale) = ((extent.first..extent.end()).filter(is_thawed).count(), self.is_stale(&extent));
+            if thawed == 0 && !is_stale {
+                continue;
+            }
             next = extent.end();
             let mut job = Job::new(self.id, self.conversation, next);
+            if !is_stale && !self.rules.needs_room && thawed * THAWED_SHARE < extent.blocks.len() {
+                let changed = extent.frame_parts().filter(|part| part.blocks.clone().any(|block| is_thawed(&block)));
+                job.earlier_versions = Fetch::of(&extent, changed, None);
+            }
             self.add_extents(&mut job, vec![extent])?;
             step.jobs.push(job);
             if step.is_full() {
@@ -205,12 +224,11 @@ impl Visit<'_> {
         Ok(())
     }
 
-    /// Whether the extent has text that was changed or removed, or lies in a segment that is mostly garbage.
+    /// Whether the extent has text that was removed as a whole, or lies in a segment that is mostly garbage.
     fn is_stale(&self, extent: &Extent) -> bool {
         let floor = self.conversation.floor_block();
         let retained_from = self.rules.now.minus(self.tables.retention(self.id));
-        (extent.first..).zip(&extent.blocks).any(|(block, mark)| mark.is_hot && block >= floor)
-            || (extent.has_bodies && self.conversation.is_deleted)
+        (extent.has_bodies && self.conversation.is_deleted)
             || (extent.first < floor && extent.blocks[0].ts < retained_from.minus(TRIMMED_FOR))
             || self.rules.repack.contains(&extent.place.segment)
     }

@@ -6,21 +6,23 @@ use bytes::Bytes;
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{ConversationId, Cseq};
 
+use super::removal::erase_conversation::erase_thawed;
+use super::restore::fork::fork;
 use crate::cold::digest;
 use crate::record::{BlockDigest, ColdCommand, SealStep};
 use crate::row::{Extent, Live, MessageBlock, MessageBlockKey, Place, Segment, SegmentId};
 use crate::store::Row;
 use crate::store::codec::FIRST_FORMAT;
 use crate::tables::{Tables, expect_row};
-use crate::{Error, Rejection, Reply};
+use crate::{Effect, Error, Rejection, Reply};
 
-pub(super) fn run(tables: &mut Tables, command: &ColdCommand) -> Result<Reply, Error> {
+pub(super) fn run(tables: &mut Tables, effects: &mut Vec<Effect>, command: &ColdCommand) -> Result<Reply, Error> {
     let key = match command {
         ColdCommand::Open(id, _)
         | ColdCommand::Seal(id, _)
         | ColdCommand::SetPieces(id, _)
         | ColdCommand::Forget(id) => Some(id.home),
-        ColdCommand::Thaw(id, ..) => Some(id.home()),
+        ColdCommand::Thaw(id, ..) | ColdCommand::Erased(id, _) => Some(id.home()),
         ColdCommand::SetUsage(_) => None,
     };
     if let Some(Err(rejection)) = key.map(|key| tables.check_owner(key)) {
@@ -32,7 +34,12 @@ pub(super) fn run(tables: &mut Tables, command: &ColdCommand) -> Result<Reply, E
             tables.segments.get_mut_or(id, || Segment { opened, ..segment.clone() })?;
         }
         ColdCommand::Seal(id, steps) => return seal(tables, *id, steps),
-        ColdCommand::Thaw(id, place, blocks) => thaw(tables, *id, *place, blocks)?,
+        ColdCommand::Thaw(id, place, blocks) => thaw(tables, effects, *id, *place, blocks)?,
+        ColdCommand::Erased(id, done) => {
+            if let Some(conversation) = tables.conversations.get_mut(id)? {
+                conversation.erasing.retain(|erasing| erasing != done);
+            }
+        }
         ColdCommand::SetUsage(segments) => {
             for (id, usage) in segments {
                 if tables.owns(id.home)
@@ -125,7 +132,13 @@ fn release(tables: &mut Tables, id: ConversationId, place: Place, blocks: &[(u64
     Ok(removed)
 }
 
-fn thaw(tables: &mut Tables, id: ConversationId, place: Place, blocks: &[(u64, Bytes)]) -> Result<(), Error> {
+fn thaw(
+    tables: &mut Tables,
+    effects: &mut Vec<Effect>,
+    id: ConversationId,
+    place: Place,
+    blocks: &[(u64, Bytes)],
+) -> Result<(), Error> {
     let Some(extent) = extent_at(tables, id, place, blocks.first().map(|(block, _)| *block))? else { return Ok(()) };
     let conversation = expect_row(tables.conversations.get(&id)?, "conversation")?;
     for (block, bytes) in blocks {
@@ -137,10 +150,18 @@ fn thaw(tables: &mut Tables, id: ConversationId, place: Place, blocks: &[(u64, B
         if conversation.is_deleted {
             row.remove_bodies();
         }
-        tables.messages.get_mut_or(&MessageBlockKey { conversation: id, block: *block }, || row)?;
+        let (key, is_lost) =
+            (MessageBlockKey { conversation: id, block: *block }, row.last().is_some_and(|it| it.flags.lost));
+        tables.messages.get_mut_or(&key, || row)?;
         let extent = expect_row(tables.extents.get_mut(&extent.key(id))?, "extent")?;
         expect_row(extent.mark_mut(*block), "extent")?.is_hot = true;
         tables.decisions.push(*block);
+        if is_lost {
+            tables.review_files(key)?;
+        } else if !conversation.erasing.is_empty() && !conversation.is_deleted {
+            fork(tables, id)?;
+            erase_thawed(tables, effects, key, &conversation.erasing)?;
+        }
     }
     Ok(())
 }

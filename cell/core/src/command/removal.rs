@@ -11,6 +11,7 @@ pub(super) mod sweep_retention;
 pub(super) mod sweep_user;
 mod upgrade;
 
+use self::erase_conversation::Sealed;
 use crate::effect::Effect;
 use crate::record::ErasureCommand;
 use crate::reply::Reply;
@@ -25,7 +26,10 @@ pub(super) fn run(tables: &mut Tables, effects: &mut Vec<Effect>, command: &Eras
             Ok(Reply::Done)
         }
         ErasureCommand::RepeatInConversation(erase, before) => {
-            erase_conversation::erase_conversation(tables, effects, erase, Some(*before))
+            erase_conversation::erase_conversation(tables, effects, erase, Some(*before), Sealed::Thaw)
+        }
+        ErasureCommand::WithoutSealed(erase, before) => {
+            erase_conversation::erase_conversation(tables, effects, erase, *before, Sealed::Hide)
         }
         ErasureCommand::RepeatAtHome(erase, before) => erase_user::erase_user(tables, effects, erase, Some(*before)),
         ErasureCommand::Import(import, files, erased) => {

@@ -320,12 +320,15 @@ impl<'a> Pager<'a> {
         expect_row(self.block.insert((key, block.into_messages())).1.take(cseq), "message")
     }
 
-    /// A message, unless the page is full.
+    /// A message, unless the page is full, or ends before history that cannot be read.
     fn take(&mut self, cseq: Cseq) -> Result<Option<Message>, Error> {
         if self.taken == self.limit {
             return Ok(None);
         }
-        let message = self.read(cseq)?;
+        let message = match self.read(cseq) {
+            Err(Error::Sealed(need)) if need.is_unreadable && self.taken > 0 => return Ok(None),
+            read => read?,
+        };
         let message = self.visibility.show(message);
         let bytes = frame_bytes(&message);
         if bytes > self.bytes_left && self.taken > 0 {

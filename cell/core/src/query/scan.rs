@@ -63,6 +63,9 @@ pub struct ScanResult {
     /// The amounts that the scan has used of its limits.
     pub bytes: u32,
     pub work: u32,
+    /// It has skipped sealed history that cannot be read.
+    #[serde(skip)]
+    pub is_incomplete: bool,
 }
 
 /// The newest mention of each member of a group. It travels between replicas, so it gains no fields.
@@ -167,7 +170,9 @@ impl Scan {
             messages.push(message);
             ControlFlow::Continue(())
         })?;
-        Ok((ScanResult { messages, next: end.next, bytes, work: earlier.work.saturating_add(end.work) }, end.need))
+        let is_incomplete = earlier.is_incomplete || sealed.is_some_and(|sealed| sealed.has_skipped);
+        let work = earlier.work.saturating_add(end.work);
+        Ok((ScanResult { messages, next: end.next, bytes, work, is_incomplete }, end.need))
     }
 
     /// Ends at the first message from before `since`, at a sealed one that was not fetched, or when its work is used up.

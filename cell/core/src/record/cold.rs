@@ -5,7 +5,7 @@ use cell_types::ConversationId;
 use serde::{Deserialize, Serialize};
 
 use super::Command;
-use crate::row::{Extent, MessageBlockKey, Piece, Place, Segment, SegmentId, Usage};
+use crate::row::{Erasing, Extent, MessageBlockKey, Piece, Place, Segment, SegmentId, Usage};
 
 /// The first 16 bytes of the SHA-256 of a block.
 pub(crate) type BlockDigest = [u8; 16];
@@ -22,6 +22,8 @@ pub enum ColdCommand {
     SetPieces(SegmentId, Vec<Piece>),
     /// Removes the row of a segment whose object is deleted.
     Forget(SegmentId),
+    /// No sealed block has data that this erasure must remove.
+    Erased(ConversationId, Erasing),
 }
 
 /// A step whose conversation has changed too much since the leader read it does nothing.
@@ -66,7 +68,7 @@ impl ColdCommand {
     /// Its approximate size in the log, and the rows that it changes.
     pub(super) fn cost(&self) -> (usize, usize) {
         match self {
-            Self::Open(..) | Self::SetPieces(..) | Self::Forget(_) => (512, 1),
+            Self::Open(..) | Self::SetPieces(..) | Self::Forget(_) | Self::Erased(..) => (512, 1),
             Self::Seal(_, steps) => (steps.iter().map(SealStep::bytes).sum(), steps.iter().map(SealStep::rows).sum()),
             Self::Thaw(_, _, blocks) => (blocks.iter().map(|(_, bytes)| 16 + bytes.len()).sum(), blocks.len()),
             Self::SetUsage(segments) => (64 * segments.len(), segments.len()),

@@ -1,4 +1,4 @@
-//! The commands of feature level 7 that enforce an erasure.
+//! The commands that enforce an erasure.
 
 use cell_types::{ConversationId, FileId, Timestamp, UserId};
 use serde::{Deserialize, Serialize};
@@ -15,12 +15,14 @@ pub enum ErasureCommand {
     RepeatAtHome(EraseUser, Timestamp),
     /// An import with the files of each message or none, in which the messages at these indexes are stored as deleted.
     Import(Import, Vec<Vec<FileId>>, Vec<usize>),
+    /// A step in a conversation, or with a time its repetition, that hides the data in sealed blocks instead of reading them.
+    WithoutSealed(EraseConversation, Option<Timestamp>),
 }
 
 impl ErasureCommand {
     pub(crate) fn conversation(&self) -> Option<ConversationId> {
         match self {
-            Self::RepeatInConversation(erase, _) => Some(erase.conversation),
+            Self::RepeatInConversation(erase, _) | Self::WithoutSealed(erase, _) => Some(erase.conversation),
             Self::Import(import, ..) => Some(import.conversation),
             Self::Fence(..) | Self::RepeatAtHome(..) => None,
         }

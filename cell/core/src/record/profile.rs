@@ -115,7 +115,12 @@ impl Command {
             Self::SweepDue(found) => Profile { level: Level::VIEWS, ..sized(SMALL.bytes + 32 * found.len()) },
             Self::Cold(command) => {
                 let (bytes, rows) = command.cost();
-                Profile { bytes: SMALL.bytes + bytes, effort: 1 + 2 * rows, level: Level::COLD }
+                let level = if matches!(**command, super::ColdCommand::Erased(..)) {
+                    Level::UNREADABLE_HISTORY
+                } else {
+                    Level::COLD
+                };
+                Profile { bytes: SMALL.bytes + bytes, effort: 1 + 2 * rows, level }
             }
             Self::EndResync(_) => Profile { level: Level::ERAS, ..SMALL },
             Self::Import(import) => Profile {
@@ -208,6 +213,9 @@ fn erasure_profile(command: &ErasureCommand) -> Profile {
             (import.weight() + 16 * files, GROUP_EFFORT + import.messages.len() / 4 + files)
         }
         ErasureCommand::RepeatInConversation(..) => (SMALL.bytes, GROUP_EFFORT),
+        ErasureCommand::WithoutSealed(..) => {
+            return Profile { effort: GROUP_EFFORT, level: Level::UNREADABLE_HISTORY, ..SMALL };
+        }
         ErasureCommand::Fence(..) | ErasureCommand::RepeatAtHome(..) => (SMALL.bytes, 1),
     };
     Profile { bytes, effort, level: Level::ACCOUNT_RECORDS }

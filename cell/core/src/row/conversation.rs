@@ -71,11 +71,23 @@ pub(crate) struct Conversation {
     pub(crate) sealed: Cseq,
     #[serde(skip)]
     pub(crate) uses: Uses,
+    /// One for each user whose erasure has passed over sealed blocks.
+    #[serde(skip)]
+    pub(crate) erasing: Vec<Erasing>,
 }
 postcard_row!(Conversation, "conversation", items: participants, added: [
     pins in 2, forks in 3, imported in 4, is_opened in 4, is_restricted in 4, is_deleted in 4, data_changed in 4,
-    mids_removed in 5, indexed in 6, has_replies in 6, publication in 6, timed in 6, sealed in 6, uses in 7
+    mids_removed in 5, indexed in 6, has_replies in 6, publication in 6, timed in 6, sealed in 6, uses in 7,
+    erasing in 8
 ]);
+
+/// Readers see nothing of this user in sealed blocks, and a block that is thawed is erased at once.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Erasing {
+    pub(crate) user: UserId,
+    /// Later messages belong to the ID's next owner.
+    pub(crate) upto: Cseq,
+}
 
 /// The rows that a conversation may have. Most have none of them, and need no lookup.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -179,6 +191,7 @@ impl Conversation {
             timed: Timed::default(),
             sealed: Cseq::ZERO,
             uses: Uses::default(),
+            erasing: Vec::new(),
         }
     }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cell_types::{ConversationId, Cseq, MessageId, Timestamp};
 
-use super::{Expiring, MessageRef};
+use super::{Erasing, Expiring, MessageRef};
 use crate::store::codec::{Row, read_postcard, write_postcard};
 use crate::store::{Entity, Item, KeyBytes, Peek, RowKey};
 use crate::stored::{Amendment, Message};
@@ -155,6 +155,25 @@ impl MessageBlock {
     pub(crate) fn remove_bodies(&mut self) {
         self.hashes.fill(ERASED);
         self.remove_where(|message| message.body.is_some());
+    }
+
+    /// Shows the block as the user's erasure will leave it.
+    pub(crate) fn hide_data_of(&mut self, Erasing { user, upto }: &Erasing) {
+        for message in self.messages.iter_mut().filter(|message| message.cseq <= *upto).map(Arc::make_mut) {
+            message.reactions.retain(|(by, _)| by != user);
+            if message.sender == *user && message.body.is_some() {
+                message.amend(message.revision.saturating_add(1), &Amendment::Deleted);
+            }
+        }
+    }
+
+    /// Whether it differs from an earlier version only by added reactions, so that the earlier one reveals nothing more.
+    pub(crate) fn only_adds_to(&self, earlier: &Self) -> bool {
+        let only_adds = |(now, was): (&Arc<Message>, &Arc<Message>)| {
+            was.reactions.iter().all(|reaction| now.reactions.contains(reaction))
+                && (&now.body, now.mid, &now.flags.extras().meta) == (&was.body, was.mid, &was.flags.extras().meta)
+        };
+        self.hashes == earlier.hashes && self.messages.iter().zip(&earlier.messages).all(only_adds)
     }
 
     fn remove_where(&mut self, should_remove: impl Fn(&Message) -> bool) {

@@ -80,7 +80,7 @@ mod tests {
             mid: Some(MessageId::from_u128(u128::MAX)),
             ts: START,
             body: Some(body(r#""hi""#)),
-            flags: MessageFlags { hidden: false, system: true, extras: None },
+            flags: MessageFlags { system: true, ..MessageFlags::default() },
             revision: 200,
             re: Some(Cseq::new(999)),
             reactions: vec![(user("bob"), "👍".parse().unwrap())],

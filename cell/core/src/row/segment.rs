@@ -24,7 +24,7 @@ pub struct Segment {
     pub checksum: u64,
     /// The store to which it was written.
     pub store: String,
-    /// The uid of the cluster that wrote it, if that one did not own the store.
+    /// The uid of a cluster of release 0.3.0 that wrote it without owning the store.
     pub guest: Option<u128>,
     /// The log time of this row's creation.
     pub opened: Timestamp,
@@ -78,6 +78,17 @@ impl std::ops::AddAssign for Live {
 impl fmt::Display for SegmentId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "segments/{:02x}/{:016x}-{:016x}", self.home.get() >> 56, self.home.get(), self.random)
+    }
+}
+
+/// Accepts only what `Display` writes.
+impl std::str::FromStr for SegmentId {
+    type Err = ();
+
+    fn from_str(name: &str) -> Result<Self, ()> {
+        let (home, random) = name.rsplit('/').next().and_then(|file| file.split_once('-')).ok_or(())?;
+        let [home, random] = [home, random].map(|number| u64::from_str_radix(number, 16).map_err(drop));
+        Some(Self { home: PlacementKey::new(home?), random: random? }).filter(|id| id.to_string() == name).ok_or(())
     }
 }
 

@@ -225,6 +225,16 @@ impl Disk {
         Ok(Arc::new(disk))
     }
 
+    pub(crate) fn has_other_views(&self) -> bool {
+        Arc::strong_count(&self.file) > 1
+    }
+
+    pub(crate) fn commit_nothing(&self) -> Result<(), Error> {
+        let mut write = self.file.database.begin_write().map_err(storage)?;
+        write.set_quick_repair(true);
+        write.commit().map_err(storage)
+    }
+
     pub(crate) fn format(&self) -> u32 {
         self.format
     }

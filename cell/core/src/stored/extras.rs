@@ -14,6 +14,8 @@ pub struct MessageFlags {
     pub hidden: bool,
     /// The backend sent it as a system message. Its sender need not be a member.
     pub system: bool,
+    /// A placeholder for a message whose segment was lost. Only its `cseq` is the original's.
+    pub lost: bool,
     /// Absent if they have their defaults, and whenever the body is.
     pub extras: Option<Arc<Extras>>,
 }
@@ -22,7 +24,7 @@ type Stored = Extended<Arc<Extras>>;
 
 impl From<MessageFlags> for Stored {
     fn from(flags: MessageFlags) -> Self {
-        Self(u8::from(flags.hidden) | u8::from(flags.system) << 1, flags.extras)
+        Self(u8::from(flags.hidden) | u8::from(flags.system) << 1 | u8::from(flags.lost) << 2, flags.extras)
     }
 }
 
@@ -30,8 +32,8 @@ impl TryFrom<Stored> for MessageFlags {
     type Error = &'static str;
 
     fn try_from(Extended(bits, extras): Stored) -> Result<Self, Self::Error> {
-        (bits < 4)
-            .then_some(Self { hidden: bits & 1 != 0, system: bits & 2 != 0, extras })
+        (bits < 8)
+            .then_some(Self { hidden: bits & 1 != 0, system: bits & 2 != 0, lost: bits & 4 != 0, extras })
             .ok_or("unknown message flag")
     }
 }

@@ -1,6 +1,7 @@
 //! Cold storage: a cell that seals must answer exactly as one that does not.
 
 mod random;
+mod unreadable;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use cell_types::{ConversationId, Cseq, MessageId, Timestamp};
 
 use super::test_cell::{DAY, START, TestCell, body, direct, user};
 use crate::cold::{
-    Built, Cursor, Damaged, Live, Loaded, Need, Rules, Secret, Segment, SegmentBuilder, SegmentId, faulted,
+    Built, Cursor, Damaged, ErasureStep, Live, Loaded, Need, Rules, Secret, Segment, SegmentBuilder, SegmentId, faulted,
 };
 use crate::record::{Amend, AmendKind, ColdCommand, Import, ImportedMessage};
 use crate::row::MessageBlockKey;
@@ -29,6 +30,7 @@ struct Sealing {
     fetches: usize,
     live: BTreeMap<SegmentId, Live>,
     numbers: u64,
+    needs_room: bool,
 }
 
 impl Sealing {
@@ -39,6 +41,7 @@ impl Sealing {
             fetches: 0,
             live: BTreeMap::new(),
             numbers: 0,
+            needs_room: true,
         }
     }
 
@@ -102,7 +105,12 @@ impl Sealing {
     fn build(&mut self) -> Vec<Command> {
         self.cell.apply(Command::SweepDue(Vec::new()));
         self.cell.checkpoint();
-        let rules = Rules { now: self.cell.state.log_time(), after: DAY, repack: Default::default() };
+        let rules = Rules {
+            now: self.cell.state.log_time(),
+            after: DAY,
+            repack: Default::default(),
+            needs_room: self.needs_room,
+        };
         let (mut next, mut segment) = (Some(Cursor::default()), None);
         self.live.clear();
         while let Some(cursor) = next {
@@ -112,9 +120,22 @@ impl Sealing {
                 self.thaw(&span);
                 self.cell.apply(Command::SweepDue(vec![entity]));
             }
+            for mut pending in step.erasures {
+                loop {
+                    match faulted(self.cell.state.continue_erasure(&mut pending)).unwrap() {
+                        Ok(ErasureStep::Thaw(span)) => self.thaw(&span),
+                        Ok(ErasureStep::End(command)) => break assert_eq!(self.cell.apply(command), Reply::Done),
+                        Err(need) => drop(self.fetch(&need)),
+                    }
+                }
+            }
             for job in step.jobs {
-                let loaded: Vec<_> =
-                    job.fetches.iter().map(|it| it.load(&self.store[&it.segment()][it.bytes()]).unwrap()).collect();
+                let load = |it: &crate::cold::Fetch| it.load(&self.store[&it.segment()][it.bytes()]).unwrap();
+                let earlier: Vec<_> = job.earlier_versions.iter().map(load).collect();
+                if !earlier.is_empty() && !job.removes_data(&earlier) {
+                    continue;
+                }
+                let loaded: Vec<_> = job.fetches.iter().map(load).collect();
                 self.numbers += 1;
                 let segment = segment
                     .get_or_insert_with(|| SegmentBuilder::new(SegmentId { home: job.home(), random: self.numbers }));

@@ -69,7 +69,7 @@ fn deliveries(conversation: ConversationId) -> [Command; 3] {
         mid: Some(MID),
         ts: START,
         body: Some(body("1")),
-        flags: MessageFlags { hidden: false, system: true, extras: None },
+        flags: MessageFlags { system: true, ..MessageFlags::default() },
         revision: 0,
         re: None,
         reactions: Vec::new(),

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use cell_core::State;
 use cell_types::compaction::{Compaction, Outcome, Phase};
-use cell_types::{ReplicaName, Space};
+use cell_types::{ReplicaName, Space, Timestamp};
 use futures_util::future::join_all;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
@@ -59,6 +59,7 @@ pub(crate) struct Compactor {
     progress: Mutex<Compaction>,
     requested: Notify,
     has_claim: AtomicBool,
+    wiped_at: Mutex<Option<Timestamp>>,
 }
 
 /// Why a compaction did not start or was aborted.
@@ -74,6 +75,8 @@ enum Error {
     Copy(#[from] io::Error),
     #[error("failed to wipe the log: {0}")]
     Wipe(io::Error),
+    #[error("failed to wipe the state file in place: {0}")]
+    InPlace(io::Error),
 }
 
 /// What the decision for an automatic compaction depends on.
@@ -95,6 +98,7 @@ pub(super) async fn run(inner: Arc<Inner>, store: Arc<Store>, running: Arc<Runni
     };
     let (compactor, mut before, mut paused_until) = (&running.compactor, Sizes::default(), Instant::now());
     loop {
+        *compactor.wiped_at.lock().expect("no panic under this lock") = Some(wiped_at);
         // The result is not needed: the phase shows whether there is a request.
         drop(timeout(PERIOD, compactor.requested.notified()).await);
         let sizes = running.machine.read(Sizes::of);
@@ -104,11 +108,20 @@ pub(super) async fn run(inner: Arc<Inner>, store: Arc<Store>, running: Arc<Runni
         if !is_due && !compactor.is_requested() {
             continue;
         }
+        let must_wipe = is_stale || compactor.is_requested();
+        if !must_wipe && check_room(&inner, &running).is_err() {
+            continue;
+        }
         match acquire_claim(&inner, &running).await {
             Ok(()) => {
                 let began = inner.time();
                 let compacted = async {
-                    let outcome = compact(&inner, &running).await?;
+                    let outcome = match compact(&inner, &running).await {
+                        Err(Error::NoRoom(_)) if must_wipe => {
+                            running.machine.wipe_in_place().await.map(|()| Outcome::Wiped).map_err(Error::InPlace)?
+                        }
+                        compacted => compacted?,
+                    };
                     wipe::log(&store, &running).await.map_err(Error::Wipe)?;
                     wipe::blocking(&store, move |store| store.set_wiped_at(began)).await.map_err(Error::Wipe)?;
                     Ok(outcome)
@@ -151,7 +164,6 @@ impl Sizes {
 async fn acquire_claim(inner: &Inner, running: &Running) -> Result<(), Error> {
     let mut healthy_at = Instant::now();
     loop {
-        check_room(inner, running)?;
         running.compactor.has_claim.store(true, Ordering::SeqCst);
         let Err(obstacle) = poll_voters(inner, running).await else { return Ok(()) };
         running.compactor.has_claim.store(false, Ordering::SeqCst);
@@ -197,6 +209,7 @@ fn check_room(inner: &Inner, running: &Running) -> Result<(), Error> {
 
 async fn compact(inner: &Inner, running: &Running) -> Result<Outcome, Error> {
     running.compactor.record_progress(0, running.machine.read(State::total_bytes));
+    check_room(inner, running)?;
     // The copy is of the last checkpoint, which may still have rows that were deleted since.
     running.machine.checkpoint().await?;
     let bytes_before = inner.allocated(STATE_FILE);
@@ -300,7 +313,9 @@ impl Inner {
 
     fn with_sizes(&self, running: &Running, progress: Compaction) -> Compaction {
         let reclaimable_bytes = running.machine.read(State::reusable_bytes);
-        Compaction { file_bytes: self.allocated(STATE_FILE), reclaimable_bytes, ..progress }
+        let wiped_at = *running.compactor.wiped_at.lock().expect("no panic under this lock");
+        let unwiped_s = wiped_at.map_or(0, |at| self.time().since(at).as_secs());
+        Compaction { file_bytes: self.allocated(STATE_FILE), reclaimable_bytes, unwiped_s, ..progress }
     }
 
     fn allocated(&self, file: &str) -> u64 {

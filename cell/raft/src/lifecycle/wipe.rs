@@ -1,4 +1,5 @@
-//! Removes the bytes of deleted data from the volume. A compaction leaves none in the state file, and this does the same for the log.
+//! Removes the bytes of deleted data from the volume. A compaction or a wipe in place leaves none in the state file, and
+//! this does the same for the log.
 
 use std::io;
 use std::sync::Arc;

@@ -10,6 +10,7 @@ mod rewrite;
 mod snapshot;
 mod trailing;
 mod unsent;
+mod wipe;
 
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -52,7 +53,7 @@ struct Shared {
     /// Set when reading a snapshot fails, and cleared by the leader's maintenance task.
     is_unreadable: AtomicBool,
     /// Serializes checkpoints.
-    writing: tokio::sync::Mutex<()>,
+    writing: Arc<tokio::sync::Mutex<()>>,
     /// Signals that the deadline of the next checkpoint has changed.
     dirty: Notify,
     /// A checkpoint is being written.
@@ -103,7 +104,7 @@ impl Machine {
             purge_upto: AtomicU64::new(0),
             may_purge: Notify::new(),
             is_unreadable: AtomicBool::new(false),
-            writing: tokio::sync::Mutex::new(()),
+            writing: Arc::default(),
             dirty: Notify::new(),
             is_writing: AtomicBool::new(false),
             is_awaited: Arc::default(),

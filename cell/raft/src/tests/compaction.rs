@@ -245,14 +245,35 @@ fn a_disk_that_fills_up_aborts_the_copy_and_the_replica_keeps_serving() {
         volume.fill_up_for(None);
         fixture.start_copying(0).await;
         volume.leave_free(0);
-        assert!(fixture.failure(0).await.contains("no room"));
+        assert_eq!(fixture.outcome(0).await, Outcome::Wiped);
+
+        assert!(fixture.rows(0).await == rows);
+        assert_eq!((fixture.compaction(0).failed, fixture.status(0).lifecycle), (1, Lifecycle::Running));
+        fixture.send().await;
+    });
+}
+
+#[test]
+fn a_volume_without_room_for_a_copy_is_wiped_in_place() {
+    run(|| async {
+        let (mut fixture, deletions) = filled(1).await;
+        let volume = fixture.slots[0].volume.clone();
+        let used_pages = || {
+            let file = crate::seams::Volume::open(&volume, crate::volume::STATE_FILE).unwrap();
+            let mut bytes = vec![0; file.len().unwrap() as usize];
+            file.read(0, &mut bytes).unwrap();
+            bytes.chunks(4_096).filter(|page| page.iter().any(|byte| *byte != 0)).count()
+        };
+        fixture.delete(deletions).await;
+        let (rows, before) = (fixture.rows(0).await, used_pages());
 
         volume.leave_free(0);
         fixture.replica(0).compact().unwrap();
-        assert!(fixture.failure(0).await.contains("no room"));
+        assert_eq!(fixture.outcome(0).await, Outcome::Wiped);
+
+        assert!(used_pages() < before * 3 / 4, "{} of {before}", used_pages());
+        fixture.restart(0).await;
         assert!(fixture.rows(0).await == rows);
-        assert_eq!((fixture.compaction(0).failed, fixture.status(0).lifecycle), (3, Lifecycle::Running));
-        fixture.send().await;
     });
 }
 

@@ -9,6 +9,7 @@ mod database;
 mod entries;
 mod format_1;
 mod open;
+mod pages;
 mod quarantine;
 mod recover;
 pub(crate) mod staged;
@@ -18,6 +19,7 @@ pub(crate) use binding::Binding;
 pub use database::open_database;
 pub(crate) use database::{CHECK_ON_OPEN_LEN_MAX, guarded, storage_error};
 pub(crate) use open::{Opened, core_error, open};
+pub(crate) use pages::UsedPages;
 pub(crate) use quarantine::{quarantine, reclaim_space, remove_if_exists, remove_quarantined, write_marker};
 pub(crate) use store::{KnownBoot, Store};
 

@@ -17,6 +17,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::common::file_url::FileUrls;
+use crate::common::standing::{IS_GUEST, Outside, SharedStanding};
 
 /// The default has no restrictions, hook, subscriptions or attachments.
 #[derive(Clone, Default)]
@@ -28,6 +29,17 @@ pub struct Application {
     pub token_signer: Option<Arc<dyn TokenSigner>>,
     /// `None` without a file store.
     pub files: Option<Files>,
+}
+
+impl Application {
+    /// Closes the hook and the webhooks while the cluster is a guest.
+    pub(crate) fn closed_to_guests(mut self, standing: &SharedStanding) -> Self {
+        let webhooks = self.subscriptions.iter_mut().filter_map(|subscription| subscription.endpoint.as_mut());
+        for endpoint in webhooks.chain(self.hook.as_mut().map(|hook| &mut hook.endpoint)) {
+            *endpoint = Arc::new(Outside(standing.clone(), endpoint.clone()));
+        }
+        self
+    }
 }
 
 /// The settings and the store of attachments.
@@ -48,6 +60,7 @@ pub struct Files {
 #[derive(Default)]
 pub struct FileLifecycle {
     cluster: Option<(ClusterId, watch::Receiver<Option<u128>>)>,
+    pub(crate) standing: SharedStanding,
     /// How long an external backup can restore an attachment.
     pub(crate) backup_retention: Option<Duration>,
     uncopied: Mutex<VecDeque<UncopiedUpload>>,
@@ -73,6 +86,12 @@ impl Files {
         self.bucket.clone().map_or(Attachments::Copied, Attachments::Bucket)
     }
 
+    /// Whether the files are in a bucket that this cluster may only read.
+    pub(crate) fn is_read_only(&self) -> bool {
+        let FileLifecycle { standing, foreign, .. } = &*self.lifecycle;
+        self.bucket.is_some() && standing.is_guest() && foreign.lock().expect("no panic under this lock").is_some()
+    }
+
     pub(crate) fn record_upload(&self, object: Object, len: u64) {
         let mut uncopied = self.lifecycle.uncopied();
         if self.bucket.is_none() && self.lifecycle.backup_retention.is_some() && uncopied.len() < UNCOPIED_MAX {
@@ -85,9 +104,10 @@ impl FileLifecycle {
     pub(crate) fn new(
         cluster: ClusterId,
         uid: watch::Receiver<Option<u128>>,
+        standing: SharedStanding,
         backup_retention: Option<Duration>,
     ) -> Self {
-        Self { cluster: Some((cluster, uid)), backup_retention, ..Self::default() }
+        Self { cluster: Some((cluster, uid)), standing, backup_retention, ..Self::default() }
     }
 
     /// `None` while the cluster has no uid.
@@ -125,6 +145,21 @@ pub struct Subscription {
 pub trait Endpoint: Send + Sync + 'static {
     /// Posts once and follows no redirect. Any HTTP status is a response. The error contains no secret.
     fn post(&self, post: PostRequest) -> BoxFuture<'_, Result<PostResponse, String>>;
+
+    /// False while every post would fail without a request.
+    fn is_open(&self) -> bool {
+        true
+    }
+}
+
+impl Endpoint for Outside<dyn Endpoint> {
+    fn post(&self, post: PostRequest) -> BoxFuture<'_, Result<PostResponse, String>> {
+        if self.is_open() { self.1.post(post) } else { Box::pin(async { Err(IS_GUEST.to_owned()) }) }
+    }
+
+    fn is_open(&self) -> bool {
+        !self.0.is_guest()
+    }
 }
 
 #[derive(Debug, Clone)]

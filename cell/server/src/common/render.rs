@@ -55,7 +55,7 @@ pub(crate) fn message_view(conversation: ConversationId, message: Message) -> ce
     let Message { cseq, eseq: _, sender, mid, ts, body, flags, revision, re, reactions, exp } = message;
     cell_protocol::Message::new(conversation, cseq, sender, ts, body).with(|view| {
         (view.mid, view.rev, view.re, view.reactions, view.exp) = (mid, revision, re, reactions, exp);
-        (view.hidden, view.system) = (flags.hidden, flags.system);
+        (view.hidden, view.system, view.lost) = (flags.hidden, flags.system, flags.lost);
         let Some(extras) = &flags.extras else { return };
         (view.streaming, view.streamed, view.meta) = (extras.is_streaming, extras.is_streamed, extras.meta.clone());
         let listed =

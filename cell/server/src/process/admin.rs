@@ -10,6 +10,7 @@ use cell_gateway::token::JwtKeys;
 use cell_raft::{BootstrapRecord, Provenance, RaiseLevelError, Replica, Unavailable};
 use cell_types::cold::ColdTask;
 use cell_types::compaction::Compaction;
+use cell_types::custody::Promotion;
 use cell_types::restore::{CopiedVolume, LoadSource, Loaded, RestoreStep};
 use cell_types::{
     CellIdentity, Claim, Durability, Era, KeyRange, Level, Lifecycle, OperatorTerm, PlacementKey, RangeLoad,
@@ -23,6 +24,7 @@ use crate::cluster::peers::FencingState;
 use crate::cluster::ranges::{self, Ranges};
 use crate::common::health::ReplicaHealth;
 use crate::durability::backup::{Backups, Refused};
+use crate::durability::custody::Custody;
 use crate::durability::restore::{self, Restorer};
 use crate::process::assembly::Assembly;
 use crate::process::capacity_monitor::CapacityMonitor;
@@ -46,6 +48,7 @@ pub struct ReplicaAdmin {
     moves: Arc<Progress>,
     token_keys: JwtKeys,
     backups: Arc<Backups>,
+    custody: Arc<Custody>,
     restorer: Arc<Restorer>,
     fencing: Arc<FencingState>,
     key_files: Option<KeyFiles>,
@@ -56,7 +59,18 @@ impl ReplicaAdmin {
     /// Creates the admin API of the named replica, which `assembly` runs.
     pub fn new(identity: CellIdentity, replica_name: ReplicaName, assembly: &Assembly) -> Self {
         let Assembly {
-            replica, health, home, descriptors, ranges, moves, token_keys, backups, restorer, fencing, ..
+            replica,
+            health,
+            home,
+            descriptors,
+            ranges,
+            moves,
+            token_keys,
+            backups,
+            custody,
+            restorer,
+            fencing,
+            ..
         } = assembly.clone();
         Self {
             identity,
@@ -69,6 +83,7 @@ impl ReplicaAdmin {
             moves,
             token_keys,
             backups,
+            custody,
             restorer,
             fencing,
             key_files: None,
@@ -111,6 +126,9 @@ impl ReplicaAdmin {
             load: self.restorer.load_status(),
             backup: self.backups.status(),
             rolled_back: self.fencing.rolled_back(),
+            standing: self.custody.standing(),
+            successor: self.custody.successor(),
+            wipe_overdue: self.replica.compaction().and_then(|compaction| compaction.overdue()),
         }
     }
 }
@@ -235,6 +253,9 @@ impl Admin for ReplicaAdmin {
     }
 
     async fn restore_step(&self, era: Era, step: RestoreStep) -> Result<(), Refusal> {
+        if step == RestoreStep::Finish && self.home.cold.is_recovering() {
+            return Err(Refusal::Unavailable("sealed history is still being copied from the backup".to_owned()));
+        }
         committed(self.restorer.step(era, step).await)
     }
 
@@ -269,6 +290,10 @@ impl Admin for ReplicaAdmin {
             crate::durability::cold::Error::Unavailable(error) => unavailable(&error),
             error => Refusal::Conflict(error.to_string()),
         })
+    }
+
+    async fn promote(&self, promotion: Promotion) -> Result<(), Refusal> {
+        self.custody.promote(promotion).await.map_err(|error| Refusal::Conflict(error.to_string()))
     }
 
     async fn compact(&self) -> Result<Compaction, Refusal> {

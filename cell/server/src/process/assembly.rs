@@ -34,9 +34,11 @@ use crate::cluster::{cut_off, grant, halt};
 use crate::common::application::Application;
 use crate::common::health::ReplicaHealth;
 use crate::common::meters::Meters;
+use crate::common::standing::Outside;
 use crate::common::vital;
 use crate::durability::backup::{self, Backups, Stores};
 use crate::durability::cold::{self, Cold};
+use crate::durability::custody::Custody;
 use crate::durability::pieces::Pieces;
 use crate::durability::restore::Restorer;
 use crate::process::stop;
@@ -87,6 +89,7 @@ pub struct Assembly {
     pub moves: Arc<Progress>,
     pub backups: Arc<Backups>,
     pub cold: Arc<Cold>,
+    pub custody: Arc<Custody>,
     pub restorer: Arc<Restorer>,
     /// Whether this cell is fenced or rolled back.
     pub fencing: Arc<FencingState>,
@@ -126,6 +129,7 @@ impl Assembly {
         machine: Machine,
     ) -> Result<Self, cell_raft::Error> {
         let Machine { wire, volume, clock, entropy, push_transport, stores, application } = machine;
+        let application = application.closed_to_guests(&stores.standing);
         let (cell, slots) = (options.cell.clone(), options.peers.clone());
         // About twice the size of the log when checkpoints keep up.
         let log_bytes_max = 2 * (options.checkpoint_bytes + options.log_tail_bytes) + ENTRY_LEN_MAX;
@@ -133,18 +137,23 @@ impl Assembly {
         let mesh = Mesh::new(wire, identity);
         let fencing = mesh.fencing().clone();
         halt::check_recorded_rollback(&fencing, volume.clone()).await;
+        let custody =
+            Custody::open(&stores, &mesh.identity().cluster, application.files.clone(), fencing.clone()).await;
         let seams =
             Seams { volume: volume.clone(), peers: mesh.clone(), clock: clock.clone(), entropy: entropy.clone() };
         let slot = Arc::new(HomeSlot::default());
         let replica = Replica::start(options, seams, slot.clone()).await?;
         let (meters, descriptors) = (Arc::new(Meters::default()), Arc::new(DescriptorSet::default()));
         vital::spawn(halt_on_lost_commit(replica.clone(), fencing.clone()));
+        vital::spawn(custody.clone().watch(replica.clone()));
         let pieces = Pieces::start(mesh.clone(), descriptors.clone(), slots.clone(), volume.clone());
         let kept_for_backups = stores.backup.is_some().then(|| pieces.clone());
         let router = Router::new(replica.clone(), descriptors.clone(), mesh.clone());
         let parts = backup::Parts {
             router: router.clone(),
             files: application.files.clone(),
+            standing: stores.standing.clone(),
+            sealed: Arc::default(),
             cluster: mesh.identity().cluster.clone(),
             cell: cell.clone(),
             replica: replica.clone(),
@@ -155,8 +164,11 @@ impl Assembly {
         };
         let restorer =
             Restorer::start(replica.clone(), stores.sources(&parts), pieces.clone(), application.subscriptions.clone());
+        let sealed = parts.sealed.clone();
         let backups = Backups::start(stores.backup, parts);
         let parts = cold::Parts {
+            standing: stores.standing.clone(),
+            copies: cold::Copies { backup: custody.backup_store(), restored: stores.restored_segments },
             cell: cell.clone(),
             replica: replica.clone(),
             router: router.clone(),
@@ -170,6 +182,7 @@ impl Assembly {
             }),
         };
         let cold = Cold::new(stores.cold, parts);
+        sealed.get_or_init(|| Arc::downgrade(&cold));
         let transfers = application.files.clone().map(|files| {
             let (router, view, entropy) = (router.clone(), Arc::new(replica.clone()), entropy.clone());
             Transfers::new(transfer::Parts { files, router, view, entropy })
@@ -188,6 +201,7 @@ impl Assembly {
         cold.start(volume.clone(), move || measured.upgrade().is_some_and(|home| home.is_idle()));
         home.set_dispatcher(dispatcher.clone());
         if let Some(push_transport) = push_transport {
+            let push_transport = Arc::new(Outside(stores.standing, push_transport));
             home.set_pushes(Pushes::start(replica.clone(), push_transport, meters.clone(), router.clone()));
         }
         let cluster = mesh.identity().cluster.to_string();
@@ -281,6 +295,7 @@ impl Assembly {
             moves,
             backups,
             cold,
+            custody,
             restorer,
             fencing,
             pieces,

@@ -140,18 +140,18 @@ async fn serve(options: Options, files_max: u64, logs: &logs::Logs) -> anyhow::R
     let issuer = common.token_key.as_ref().map(|key| options.common.tokens.issuer(key));
     let beside_token = |name| options.common.peer_token.with_file_name(name);
     let uid_file = options.backup.backup_uid_file.clone().unwrap_or_else(|| beside_token("backup-uid"));
-    let uids = stores::follow_uid(&uid_file, key_files);
+    let uids = stores::follow_uid(&uid_file, options.backup.copy, key_files);
     let uid = *uids.borrow();
-    let lifecycle =
-        Arc::new(FileLifecycle::new(options.common.cluster.clone(), uids, options.backup.external_retention()));
-    let files = common.files.clone().map(|files| Files { lifecycle, ..files });
     let settings =
-        ClusterSettings { attachments: files.as_ref().map(Files::attachments), ..ClusterSettings::default() };
+        ClusterSettings { attachments: common.files.as_ref().map(Files::attachments), ..ClusterSettings::default() };
     let settings =
         stores::follow_settings(settings, &beside_token(SETTINGS_FILE), options.api.api_keys.as_deref(), key_files);
     let mut stores = options.backup.stores(key_files, uid, settings)?;
     let cold = options.cold.settings(key_files, &options.common.cluster, uid, &options.backup);
     stores.cold = cold.context("invalid cold storage settings")?;
+    let (standing, retention) = (stores.standing.clone(), options.backup.external_retention());
+    let lifecycle = Arc::new(FileLifecycle::new(options.common.cluster.clone(), uids, standing, retention));
+    let files = common.files.clone().map(|files| Files { lifecycle, ..files });
     let application = Application { files, ..options.application.application(key_files, issuer)? };
     vital::spawn(key_files.clone().watch());
     let volume = Arc::new(FolderVolume::open(&options.data)?);
@@ -186,8 +186,10 @@ async fn serve(options: Options, files_max: u64, logs: &logs::Logs) -> anyhow::R
             .move_rate_mb
             .map_or(MoveRate::Adaptive, |rate| MoveRate::Fixed(rate.saturating_mul(1_000_000))),
     };
+    let volume_uid = uid.map(|uid| uid ^ u128::from(options.backup.copy));
     let assembly =
-        Assembly::start(replica_options(&options, budget, uid), limits, identity, rules, cross_cell, machine).await?;
+        Assembly::start(replica_options(&options, budget, volume_uid), limits, identity, rules, cross_cell, machine)
+            .await?;
     common.profiles.attach(&assembly.backend);
     let Assembly { replica, gateway, health, home, .. } = assembly.clone();
     vital::spawn(home.replicate_settings(options.keep_direct_days, options.keep_group_days, budget.backlog_rows()));

@@ -1,5 +1,7 @@
 //! Cold storage on real processes, in a folder, in a bucket and as pieces.
 
+mod custody;
+
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
@@ -113,7 +115,7 @@ async fn sealed_history_is_read_changed_moved_and_erased_like_any_other() -> any
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_damaged_or_missing_segment_gives_503_and_a_condition_while_chat_continues() -> anyhow::Result<()> {
+async fn a_damaged_or_missing_segment_affects_only_its_own_messages() -> anyhow::Result<()> {
     let root = tempfile::tempdir()?;
     let store = root.path().join("cold");
     let (mut cluster, conversations) = start(json!({"coldStorage": {"store": url(&store)}}), single()).await?;
@@ -123,12 +125,11 @@ async fn a_damaged_or_missing_segment_gives_503_and_a_condition_while_chat_conti
 
     for damage in [Some(vec![7; whole.len()]), Some(whole[..10].to_vec()), None] {
         damage.map_or_else(|| std::fs::remove_file(&segment), |bytes| std::fs::write(&segment, bytes))?;
-        for path in ["messages?after=0", "search?q=n25"] {
-            assert_eq!(
-                cluster.api.get(&format!("/v1/conversations/{}/{path}", conversations[0])).await?.problem().0,
-                503
-            );
-        }
+        let get = async |path: &str| cluster.api.get(&format!("/v1/conversations/{}/{path}", conversations[0])).await;
+        assert_eq!(get("messages?after=0").await?.problem().0, 503);
+        let (newest, found) = (get("messages").await?.ok()?, get("search?q=secret").await?.ok()?);
+        assert_eq!((newest["msgs"].as_array().map(Vec::len), &newest["more"]), (Some(MESSAGES % 16), &json!(true)));
+        assert_eq!((found["msgs"].as_array().map(Vec::len), &found["incomplete"]), (Some(MESSAGES % 16), &json!(true)));
         assert!(cluster.cluster.refusal("cold verify").await?.contains(&name));
     }
     cluster.cluster.wait_reason("Damaged").await?;
@@ -138,14 +139,101 @@ async fn a_damaged_or_missing_segment_gives_503_and_a_condition_while_chat_conti
     cluster.api.post("/v1/messages", json!({"from": "alice", "to": {"user": "peer0"}, "body": "new"})).await?.ok()?;
     cluster.api.get(&format!("/v1/conversations/{}/messages?limit=5", conversations[0])).await?.ok()?;
 
+    cluster.cluster.run("users erase peer1 --yes").await?;
+
     std::fs::write(&segment, whole)?;
     cluster.cluster.run("cold verify").await?;
     cluster
         .cluster
         .wait_for("it recovers", HEAL_LIMIT, |status| status.is_true("ColdStorageHealthy").then_some(()))
         .await?;
-    reads(&cluster.api, &conversations).await?;
+    let erased = reads(&cluster.api, &conversations).await?;
+    assert_eq!((&erased[5]["msgs"][0]["body"], &erased[5]["msgs"][1]["body"]), (&Value::Null, &json!("secret n2x")));
+    cluster.cluster.run("cold seal").await?;
+    assert_eq!(reads(&cluster.api, &conversations).await?[5]["msgs"], erased[5]["msgs"]);
+
+    segments(&store)?.iter().try_for_each(std::fs::remove_file)?;
+    restart(&mut cluster, &[]).await?;
+    cluster.cluster.wait_reason("Damaged").await?;
+    cluster.cluster.run("cold lose --accept-loss").await?;
+    let left = reads(&cluster.api, &conversations).await?;
+    assert_eq!((&left[3]["lost"], &left[3]["deleted"], &left[3]["cseq"]), (&json!(true), &json!(true), &json!(7)));
+    assert_eq!(left[2]["msgs"][49], erased[2]["msgs"][49], "the newest message was never sealed");
+    cluster.cluster.wait_for("it is healthy", HEAL_LIMIT, |it| it.is_true("ColdStorageHealthy").then_some(())).await?;
     cluster.finish().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
+async fn a_store_moves_to_a_complete_copy() -> anyhow::Result<()> {
+    let root = tempfile::tempdir()?;
+    let (old, new) = (root.path().join("old"), root.path().join("new"));
+    let (mut cluster, conversations) = start(json!({"coldStorage": {"store": url(&old)}}), single()).await?;
+    let before = reads(&cluster.api, &conversations).await?;
+    cluster.cluster.run("cold seal").await?;
+    std::fs::create_dir(&new)?;
+    std::fs::copy(old.join("cluster.json"), new.join("cluster.json"))?;
+
+    restart(&mut cluster, &["--cold-storage", &url(&new)]).await?;
+    cluster.cluster.wait_reason("StoreChanged").await?;
+    assert!(cluster.cluster.refusal("cold seal").await?.contains(&url(&old)));
+
+    std::fs::rename(old.join("segments"), new.join("segments"))?;
+    for command in ["cold verify", "cold seal"] {
+        cluster.cluster.run(command).await?;
+    }
+    assert_eq!(reads(&cluster.api, &conversations).await?, before);
+    assert_eq!((&cold(&cluster).await?["store"], segments(&new)?.len()), (&json!(url(&new)), 1));
+    cluster.finish().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
+async fn a_backup_holds_the_segments_whose_pieces_are_lost_with_the_cluster() -> anyhow::Result<()> {
+    let backups = BackupStore::in_folder()?;
+    let store = json!({"store": url(&backups.folder()), "keyFile": backups.key_file()});
+    let (cluster, conversations) =
+        start(json!({"cells": 2, "coldStorage": {"store": "cells"}, "backup": store}), single()).await?;
+    let before = reads(&cluster.api, &conversations).await?;
+    for command in ["cold seal", "backup now"] {
+        cluster.cluster.run(command).await?;
+    }
+    std::fs::remove_dir_all(backups.folder().join("segments"))?;
+    cluster.cluster.run("backup verify").await?;
+    cluster.finish().await?;
+
+    let mut restored = ApiCluster::start(json!({"restore": store}), single()).await?;
+    restored.cluster.wait_for("it is restored", HEAL_LIMIT, |it| (it.phase() == Some("Done")).then_some(())).await?;
+    std::fs::remove_dir_all(backups.folder().join("segments"))?;
+    restart(&mut restored, &[]).await?;
+    assert_eq!(reads(&restored.api, &conversations).await?, before);
+    restored.finish().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
+async fn a_backup_whose_segments_are_missing_fails_its_verification_and_its_restore_warns() -> anyhow::Result<()> {
+    let backups = BackupStore::in_folder()?;
+    let (cold, store) = (backups.path("cold"), json!({"store": url(&backups.folder()), "keyFile": backups.key_file()}));
+    let (mut cluster, conversations) =
+        start(json!({"coldStorage": {"store": url(&cold)}, "backup": store}), single()).await?;
+    for command in ["cold seal", "backup now", "backup verify"] {
+        cluster.cluster.run(command).await?;
+    }
+    std::fs::remove_dir_all(cold.join("segments"))?;
+    assert!(cluster.cluster.refusal("backup verify").await?.contains("is missing"));
+    cluster.cluster.wait_for("it is not backed up", HEAL_LIMIT, |it| (!it.is_true("BackedUp")).then_some(())).await?;
+    cluster.finish().await?;
+    let offline = expect_exit(backups.command("backup verify", &backups.path("none"))?, 1).await?;
+    assert!(offline.contains("1 of 1 segments of sealed history are missing"), "{offline}");
+
+    let mut restored = ApiCluster::start(json!({"restore": store}), single()).await?;
+    assert!(restored.cluster.run("status -o json").await?.contains("1 of 1 segments of sealed history are missing"));
+    restored.cluster.run("promote").await?;
+    restored.cluster.run("cold lose --accept-loss").await?;
+    restored.cluster.wait_for("it is restored", HEAL_LIMIT, |it| (it.phase() == Some("Done")).then_some(())).await?;
+    assert_eq!(reads(&restored.api, &conversations).await?[3]["lost"], true);
+    restored.finish().await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -167,15 +255,8 @@ async fn a_copy_that_is_restored_from_a_backup_reads_the_segments_in_seaweedfs()
     let restore = json!({"restore": {"store": url(&backups.folder()), "keyFile": backups.key_file()}});
     let copy = ApiCluster::start(restore, options()).await?;
     assert_eq!(reads(&copy.api, &conversations).await?, before);
-    // The first run finds the foreign segments, and the second rewrites them.
-    for _ in 0..2 {
-        copy.cluster.run("cold seal").await?;
-    }
-    assert_eq!(
-        (&cold(&copy).await?["segments"], &cold(&copy).await?["messages"]),
-        (&json!(2), &json!(SEALED)),
-        "it has its own now"
-    );
+    copy.cluster.run("cold seal").await?;
+    assert_eq!(cold(&copy).await?, cold(&cluster).await?, "a guest writes no segments");
     assert_eq!(reads(&copy.api, &conversations).await?, before);
     cluster.cluster.run("cold verify").await?;
     copy.finish().await?;

@@ -297,6 +297,12 @@ fn cases() -> Vec<Case> {
             summary: "Segments of cell c0 of cluster demo have lacked a piece for 30 minutes",
         },
         Case {
+            alert: "ChatcellsWipeOverdue",
+            series: vec![(cell("chatcells_unwiped_seconds", ""), "700000x200")],
+            labels: merged(&cell_labels, warning.clone()),
+            summary: "Deleted data has been on a volume of cell c0 of cluster demo for more than seven days. Check the Wiped condition",
+        },
+        Case {
             alert: "ChatcellsOperatorIdle",
             series: vec![(r#"chatcells_operator_leads{namespace="chat"}"#.to_owned(), "0x200")],
             labels: merged(&json!({ "namespace": "chat" }), warning.clone()),

@@ -141,15 +141,12 @@ async fn three_killed_replicas_of_0_3_0_serve_their_runs_log_and_sealed_history(
     let folder = tempfile::tempdir()?;
     let expected = unpack(&format!("{FIXTURES}/0.3.0.tar.gz"), folder.path())?;
     let (root, data) = (folder.path().display(), folder.path().join("data"));
-    // These files name the original path of the cold store, and `chatctl up` refuses any other.
-    for note in e2e_kit::folder::files(&data)?.into_iter().filter(|path| path.ends_with("cold-store")) {
-        std::fs::write(note, format!("file://{root}/cold"))?;
-    }
     let (mut arguments, _webhook) = cold_and_push_arguments(folder.path())?;
     arguments.extend([format!("--backup=file://{root}/backup"), format!("--backup-key-file={root}/backup.key")]);
     let mut cluster = LocalCluster::start(Options { data: Some(data), arguments, ..Options::default() }).await?;
     check_new_era(&mut cluster, &expected).await?;
     cluster.wait_level(Level::NEWEST).await?;
+    cluster.run("promote").await?;
     cluster.wait_stored(&Ledger::default()).await?;
     cluster.run("backup verify").await?;
     cluster.finish().await

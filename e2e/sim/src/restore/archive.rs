@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cell_api::op::{ConversationOp, HistoryPage, Import, ImportedMessage, Json, Request};
-use cell_backup::{ClusterFile, Fault, MemoryStore};
+use cell_backup::{ClusterFile, Fault, MemoryStore, Store};
 use cell_protocol::ErrorCode;
 use cell_server::durability::cold::{Destination, Settings};
 use cell_types::cold::ColdStatus;
@@ -24,6 +24,8 @@ use crate::machine::{EPOCH_MS, Seed};
 
 const KEPT: &str = "sealed history stays";
 const COLLECTED: &str = "garbage is collected";
+
+const ORPHAN: &str = "segments/80/8000000000000000-0000000000000001";
 
 const CONVERSATIONS: u32 = 12;
 const MESSAGES: u64 = 70;
@@ -106,6 +108,9 @@ impl<'a> Archive<'a> {
             self.versions.insert(conversation, vec![vec![(0, now())]; MESSAGES as usize]);
         }
         sleep(3 * WALK_PERIOD).await;
+        if !self.store.objects().is_empty() {
+            self.store.put(ORPHAN, "left by a restore".into()).await.expect("the store has no fault yet");
+        }
         for from in 0..scenario.cells {
             self.fixture.start_move(Move::between(from, (from + 1) % scenario.cells)).await;
         }
@@ -166,6 +171,10 @@ impl<'a> Archive<'a> {
         if sum(|it| it.segments) > CONVERSATIONS.into() || sum(|it| it.messages) > u64::from(CONVERSATIONS) * MESSAGES {
             return fail(COLLECTED, format!("{statuses:?}"));
         }
+        let objects = self.store.objects().into_keys().filter(|name| name.starts_with("segments/")).count() as u64;
+        if objects > 2 * u64::from(CONVERSATIONS) || self.store.objects().contains_key(ORPHAN) {
+            return fail(COLLECTED, format!("objects without a row are left: {:?}", self.store.objects().keys()));
+        }
         if self.written.len() > self.store.objects().len() {
             self.fixture.note("segments deleted");
         }
@@ -174,9 +183,19 @@ impl<'a> Archive<'a> {
 
     /// Each message must have its last body, or an earlier one if a restore may have lost the later ones.
     async fn check(&mut self, id: ConversationId) -> Result<(), Failure> {
-        let read = ConversationOp::History { page: HistoryPage::After(Cseq::ZERO), limit: MESSAGES as u32 };
-        let page = self.call(Request::Conversation(id, read)).await?.map(|json| json.parse::<Page>().expect("a page"));
-        let (ledger, shown) = (self.fixture.ledger.lock(), page.map_or_else(Vec::new, |page| page.msgs));
+        let mut shown = Vec::new();
+        // A page ends before history that cannot be read.
+        while (shown.len() as u64) < MESSAGES {
+            let read = ConversationOp::History {
+                page: HistoryPage::After(Cseq::new(shown.len() as u64)),
+                limit: MESSAGES as u32,
+            };
+            let page =
+                self.call(Request::Conversation(id, read)).await?.map(|json| json.parse::<Page>().expect("a page"));
+            let Some(page) = page.filter(|page| !page.msgs.is_empty()) else { break };
+            shown.extend(page.msgs);
+        }
+        let ledger = self.fixture.ledger.lock();
         for (index, versions) in self.versions[&id].iter().enumerate() {
             let certain = versions.iter().rposition(|(_, at)| !ledger.may_be_lost(id.home(), *at));
             let is_allowed = match shown.get(index) {

@@ -14,6 +14,7 @@ pub(crate) mod keys;
 pub(crate) mod kubernetes;
 pub(crate) mod logs;
 pub(crate) mod move_range;
+pub(crate) mod promote;
 pub(crate) mod rebalance;
 pub(crate) mod recover;
 mod request;

@@ -9,7 +9,7 @@ use operator_plan::Desired;
 
 use super::data_dir::DataDir;
 
-/// Accesses no store.
+/// The replicas check that a bucket has every segment, and write nothing to it until it has.
 pub(crate) fn check(dir: &DataDir, desired: &Desired) -> anyhow::Result<()> {
     let location = desired
         .cold_storage
@@ -22,9 +22,18 @@ pub(crate) fn check(dir: &DataDir, desired: &Desired) -> anyhow::Result<()> {
             Err(error) if error.kind() == ErrorKind::NotFound => continue,
             read => read.with_context(|| format!("failed to read {}", path.display()))?,
         };
+        let may_be_copy = match (&location, in_use.parse()) {
+            (Some(new), _) if new.to_string() == in_use => true,
+            (Some(Location::Folder(new)), Ok(Location::Folder(_) | Location::S3(_))) => {
+                new.join("cluster.json").exists()
+            }
+            (Some(Location::S3(_)), Ok(Location::Folder(_) | Location::S3(_))) => true,
+            _ => false,
+        };
         ensure!(
-            location.as_ref().is_some_and(|location| location.to_string() == in_use),
-            "spec.coldStorage.store cannot be changed or removed: segments with sealed history exist in {in_use}"
+            may_be_copy,
+            "spec.coldStorage.store cannot be changed or removed: segments with sealed history exist in {in_use}. Only a complete \
+             copy of that store can replace it"
         );
     }
     if let Some(bucket @ Location::S3(_)) = location {

@@ -51,6 +51,7 @@ pub(crate) fn build(
         .envs(desired.environment.variables())
         .envs(api::variables(dir, desired, cluster, replica))
         .envs(backup::variables(dir, desired))
+        .envs(operator_plan::custody::Custody::of(cluster.restore.as_ref()).variables())
         .envs([super::files::variable(dir)])
         .stdin(Stdio::null())
         .stdout(output)

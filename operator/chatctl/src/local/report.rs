@@ -105,6 +105,7 @@ impl<W: Write> Report<W> {
             | Verb::AbortMove { .. }
             | Verb::Activate { .. }
             | Verb::Decommission { .. }
+            | Verb::Promote { .. }
             | Verb::RecordRestore(_)
             | Verb::RestoreStep { .. }
             | Verb::Load { .. }

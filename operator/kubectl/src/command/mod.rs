@@ -10,6 +10,7 @@ pub(crate) mod files;
 pub(crate) mod keys;
 pub(crate) mod move_range;
 pub(crate) mod open;
+pub(crate) mod promote;
 pub(crate) mod rebalance;
 pub(crate) mod recover;
 pub(crate) mod restore;

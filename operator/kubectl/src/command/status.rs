@@ -129,6 +129,8 @@ fn sections(cluster: &ChatClusterObject, cells: &[ChatCellObject], moves: &[Rang
 fn keys(cluster: &ChatClusterObject) -> impl Iterator<Item = String> {
     let is_normal = |reason: &str| matches!(reason, "KeysLoaded" | "TlsRequired" | "BackendSupported" | "Healthy");
     [
+        ("Owner", "owner"),
+        ("Wiped", "wipe"),
         ("KeysInSync", "keys"),
         ("MutualTls", "mutual TLS"),
         ("BackendActive", "backend"),

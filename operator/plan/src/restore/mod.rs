@@ -78,7 +78,12 @@ pub(crate) fn plan(cells: &Cells<'_>, desired: &Desired, observed: &Observed, le
         return Some([prepare(first), retained, vec![wait]].concat());
     }
     let restore = observed.open_restore()?;
-    let mut actions = phases::next(restore, observed);
+    let mut actions = phases::next(restore, desired, observed);
+    // The resync may wait for sealed history that only an owner can give up.
+    if restore.phase == Phase::Resyncing && !actions.iter().any(|action| matches!(action.verb, Verb::RecordRestore(_)))
+    {
+        actions.extend(crate::custody::spread_promotion(observed));
+    }
     for cell in &cells.all {
         let is_named = restore.loaders.contains_key(&cell.name);
         if is_named && !cell.observed.bootstrap_confirmed {

@@ -106,6 +106,7 @@ pub fn begin(observed: &Observed, order: &Order, now_s: u64) -> Result<Restore, 
     check_others(observed, order)?;
     let origin = observed.restore.as_ref().map_or(Origin::Bootstrap, |earlier| earlier.origin.clone());
     let mut restore = Restore::new(order.clone(), Era::after(highest_era(observed), now_s), loaders, origin);
+    restore.custody = crate::custody::Custody::of(observed.restore.as_ref());
     if let Some(replaced) = observed.open_restore() {
         inherit(&mut restore, replaced);
     }

@@ -12,7 +12,8 @@ use super::copies::{self, Holdings};
 use super::{Phase, Restore, list};
 use crate::action::Gate;
 use crate::cells::UNOBSERVED;
-use crate::{Action, Object, Observed, ObservedCell, Recovery, Verb, moves, ownership};
+use crate::custody::Custody;
+use crate::{Action, Desired, Object, Observed, ObservedCell, Recovery, Verb, moves, ownership};
 
 /// An erasure mostly waits for the cells, so several run at once.
 const ERASURES_AT_ONCE: usize = 32;
@@ -33,11 +34,11 @@ struct Run<'a> {
     observed: &'a Observed,
 }
 
-pub(super) fn next(restore: &Restore, observed: &Observed) -> Vec<Action> {
+pub(super) fn next(restore: &Restore, desired: &Desired, observed: &Observed) -> Vec<Action> {
     let run = Run { restore, observed };
     let outcome = match restore.phase {
         Phase::Fencing => run.fence(),
-        Phase::Loading => run.load(),
+        Phase::Loading => run.load(Custody::after(restore, desired, observed)),
         Phase::Starting => run.start(),
         Phase::Resyncing => run.resync(),
         Phase::Failed => Err(run.blocked()),
@@ -143,7 +144,7 @@ impl<'a> Run<'a> {
         self.fenced(self.restore.order.others(self.observed).chain(named))
     }
 
-    fn load(&self) -> Result<Action, Pending> {
+    fn load(&self, custody: Custody) -> Result<Action, Pending> {
         let (mut loaded, mut pending) = (BTreeMap::new(), Vec::new());
         for (cell, source) in &self.restore.order.cells {
             let Some(replica) = self.restore.loaders.get(cell) else { continue };
@@ -163,10 +164,10 @@ impl<'a> Run<'a> {
         }
         require(pending)?;
         // This observation is later than the one that ended the fencing, so each move shows as ended at both of its cells.
-        Ok(self.decide(&self.fenced_others()?, &loaded))
+        Ok(self.decide(&self.fenced_others()?, &loaded, custody))
     }
 
-    fn decide(&self, others: &[Leader<'_>], loaded: &BTreeMap<CellName, Loaded>) -> Action {
+    fn decide(&self, others: &[Leader<'_>], loaded: &BTreeMap<CellName, Loaded>, custody: Custody) -> Action {
         if let Some((cell, later)) = loaded.iter().find(|(_, loaded)| loaded.highest_era > self.restore.era) {
             return self
                 .fail(format!("the source of {cell} knows the later era {}; check the clock", later.highest_era));
@@ -189,7 +190,11 @@ impl<'a> Run<'a> {
         next.claims = claims;
         next.recoveries = loaded.keys().filter_map(|cell| Some((cell.clone(), self.recovery(&next, cell)?))).collect();
         collect_repeats(&mut next, loaded);
-        record(Restore { phase: Phase::Starting, ..next }, "every cell is loaded, and every range has an owner")
+        next.warnings.extend(loaded.iter().filter_map(|(cell, it)| Some(format!("{cell}: {}", it.warning.as_ref()?))));
+        record(
+            Restore { phase: Phase::Starting, custody, ..next },
+            "every cell is loaded, and every range has an owner",
+        )
     }
 
     fn recovery(&self, decided: &Restore, cell: &CellName) -> Option<Recovery> {

@@ -8,6 +8,7 @@ use cell_types::{CellName, Claim, Era, KeyRange, ReplicaName, Timestamp, UserId}
 use serde::{Deserialize, Serialize};
 
 use super::{Order, Source};
+use crate::custody::Custody;
 use crate::names::number_after;
 use crate::{Recovery, RestoreFrom, range_text, view};
 
@@ -50,6 +51,9 @@ pub struct Restore {
     /// What the backup of a whole cluster cannot bring back.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// It changes together with [`Self::recoveries`], and at a promotion.
+    #[serde(default, skip_serializing_if = "cell_types::tagged::is_default")]
+    pub custody: Custody,
 }
 
 /// What the cluster started from.
@@ -135,6 +139,7 @@ impl Restore {
             erased_at: BTreeMap::new(),
             origin,
             warnings: Vec::new(),
+            custody: Custody::default(),
         }
     }
 

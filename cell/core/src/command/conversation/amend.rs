@@ -58,7 +58,11 @@ pub(super) fn amend_as(
 }
 
 /// Returns the amendment to apply, or the reply if nothing changes.
-pub(super) fn decide(tables: &Tables, amend: &Amend, actor: Actor) -> Result<Result<Amendment, Reply>, Error> {
+pub(in crate::command) fn decide(
+    tables: &Tables,
+    amend: &Amend,
+    actor: Actor,
+) -> Result<Result<Amendment, Reply>, Error> {
     let (id, refuse) = (amend.conversation, |rejection| Ok(Err(Reply::Rejected(rejection))));
     let visible = if actor == Actor::Backend && !matches!(amend.change, AmendKind::React { .. }) {
         // The sender may have left, or never have been a member.

@@ -34,30 +34,41 @@ pub(super) fn set_pin(
     }
     // Delivering the event reads the message too.
     tables.require_hot(id, cseq, cseq)?;
-    let now = tables.position.log_time;
-    let mut pins: Vec<Pinned> = conversation.current_pins(now).collect();
     drop(conversation);
+    let pins = match decide(tables, (id, cseq), on, by)? {
+        Ok(pins) => pins,
+        Err(reply) => return Ok(reply),
+    };
+    expect_row(tables.conversations.get_mut(&id)?, "conversation")?.pins = pins;
+    announce(tables, effects, Notice::Pin { conv: id, cseq, on, by: by.cloned() })?;
+    Ok(Reply::Done)
+}
+
+/// Returns the new pins, or the reply if nothing changes. The message exists.
+pub(in crate::command) fn decide(
+    tables: &Tables,
+    (id, cseq): (ConversationId, Cseq),
+    on: bool,
+    by: Option<&UserId>,
+) -> Result<Result<Vec<Pinned>, Reply>, Error> {
+    let (now, refuse) = (tables.position.log_time, |rejection| Ok(Err(Reply::Rejected(rejection))));
+    let mut pins: Vec<Pinned> = expect_row(tables.conversations.get(&id)?, "conversation")?.current_pins(now).collect();
     match (pins.binary_search_by_key(&cseq, |pinned| pinned.cseq), on) {
-        (Ok(_), true) | (Err(_), false) => return Ok(Reply::Done),
+        (Ok(_), true) | (Err(_), false) => return Ok(Err(Reply::Done)),
         (Ok(index), false) => drop(pins.remove(index)),
         (Err(index), true) => {
             let block = expect_row(tables.block(MessageBlockKey::of(id, cseq))?, "message")?;
             let message = expect_row(block.get(cseq), "message")?;
             if message.body.is_none() || message.has_expired(now) {
-                return Ok(Reply::Rejected(Rejection::NoSuchMessage));
+                return refuse(Rejection::NoSuchMessage);
             }
             if pins.len() >= PINS_MAX {
-                return Ok(Reply::Rejected(Rejection::LimitReached("pinned messages per conversation")));
+                return refuse(Rejection::LimitReached("pinned messages per conversation"));
             }
             pins.insert(index, Pinned { cseq, exp: message.exp });
         }
     }
-    if let Some(rejection) = by.map_or_else(|| full_backlog(tables, id), |by| write_rejection(tables, by, id))? {
-        return Ok(Reply::Rejected(rejection));
-    }
-    expect_row(tables.conversations.get_mut(&id)?, "conversation")?.pins = pins;
-    announce(tables, effects, Notice::Pin { conv: id, cseq, on, by: by.cloned() })?;
-    Ok(Reply::Done)
+    by.map_or_else(|| full_backlog(tables, id), |by| write_rejection(tables, by, id))?.map_or(Ok(Ok(pins)), refuse)
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ use crate::command::user::member_settings::{change, sync};
 use crate::record::{ChangeMembers, EraseConversation, ErasedUpto};
 use crate::reply::Erased;
 use crate::row::{ChangeKey, MentionedKey, OutsiderKey, RequestsKey};
-use crate::row::{GroupKey, MemberSettingsKey, MessageBlockKey};
+use crate::row::{Erasing, GroupKey, MemberSettingsKey, MessageBlock, MessageBlockKey};
 use crate::stored::{Amendment, Message};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, HiddenMessages, Rejection, Reply};
@@ -32,6 +32,14 @@ const DELIVERIES_MAX: usize = 512;
 /// Changes per mailbox. After this many deletions a mailbox is scrubbed, which reads all of it.
 const CHANGES_MAX: usize = 64;
 
+/// What an erasure does with a sealed block.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::command) enum Sealed {
+    Thaw,
+    /// It leaves an [`Erasing`], and discards the user's files.
+    Hide,
+}
+
 /// Idempotent: data that is already erased creates no event, so an interrupted run continues with the remainder.
 ///
 /// With `before`, newer data is kept. If the ID's next owner takes part in the conversation, the reply's `upto` is the
@@ -41,6 +49,7 @@ pub(in crate::command) fn erase_conversation(
     effects: &mut Vec<Effect>,
     erase: &EraseConversation,
     before: Option<Timestamp>,
+    sealed: Sealed,
 ) -> Result<Reply, Error> {
     let EraseConversation { user, conversation: id, after } = erase;
     if let Err(rejection) = tables.check_owner(id.home()) {
@@ -53,8 +62,8 @@ pub(in crate::command) fn erase_conversation(
         return Ok(Reply::Rejected(Rejection::Backlog));
     }
     let (newest, has_reports) = (conversation.head, conversation.uses.reports);
-    let head =
-        before.map_or(Ok(newest), |before| last_before(tables, *id, (conversation.floor.cseq, newest), before))?;
+    let head = before
+        .map_or(Ok(newest), |before| last_before(tables, *id, (conversation.floor.cseq, newest), before, sealed))?;
     let is_taken_over = before.map_or(Ok(false), |before| is_taken_over(tables, *id, user, (head, newest), before))?;
     let index = conversation.index_of(user);
     let since = index.map_or(Cseq::ZERO, |index| conversation.participants[index].since).max(conversation.floor.cseq);
@@ -70,7 +79,11 @@ pub(in crate::command) fn erase_conversation(
             // Most blocks of a group have nothing of this user, and the leader skips those.
             let ahead = if id.kind() == ConversationKind::Direct { last } else { cseq.next() };
             let is_sealed = tables.messages.get(&MessageBlockKey::of(*id, cseq.next()))?.is_none();
-            if is_sealed && cseq > from {
+            if is_sealed && sealed == Sealed::Hide {
+                hide_sealed(tables, MessageBlockKey::of(*id, cseq.next()), Erasing { user: user.clone(), upto: head })?;
+                cseq = MessageBlockKey::end_of(cseq.next()).min(head);
+                continue;
+            } else if is_sealed && cseq > from {
                 break;
             } else if is_sealed {
                 tables.require_hot(*id, cseq.next(), ahead.min(Cseq::new(cseq.get() + THAWED_MAX)))?;
@@ -105,18 +118,58 @@ pub(in crate::command) fn erase_conversation(
     Ok(Reply::Erased(erased))
 }
 
+fn hide_sealed(tables: &mut Tables, block: MessageBlockKey, new: Erasing) -> Result<(), Error> {
+    tables.discard_attached(block, &new.user, new.upto)?;
+    let erasing = &mut expect_row(tables.conversations.get_mut(&block.conversation)?, "conversation")?.erasing;
+    match erasing.iter_mut().find(|known| known.user == new.user) {
+        Some(known) => known.upto = known.upto.max(new.upto),
+        None => erasing.push(new),
+    }
+    Ok(())
+}
+
+/// Does the work that erasures have left in a block that was sealed until now.
+pub(in crate::command) fn erase_thawed(
+    tables: &mut Tables,
+    effects: &mut Vec<Effect>,
+    MessageBlockKey { conversation: id, block }: MessageBlockKey,
+    erasing: &[Erasing],
+) -> Result<(), Error> {
+    for Erasing { user, upto } in erasing {
+        let first = block * MessageBlock::LEN + 1;
+        for cseq in (first..=upto.get().min(first + MessageBlock::LEN - 1)).map(Cseq::new) {
+            for change in changes_of(tables, id, cseq, user)? {
+                amend::record(tables, effects, (id, cseq), change)?;
+            }
+        }
+    }
+    Ok(())
+}
+
 /// The last message after `older` and up to `newest` that is from before a time, or else `older`.
 fn last_before(
     tables: &Tables,
     id: ConversationId,
     (mut older, newest): (Cseq, Cseq),
     before: Timestamp,
+    sealed: Sealed,
 ) -> Result<Cseq, Error> {
     let mut newer = newest.next();
     while older.next() < newer {
         let middle = Cseq::new(older.get().midpoint(newer.get()));
-        let block = expect_row(tables.block(MessageBlockKey::of(id, middle))?, "message")?;
-        *if expect_row(block.get(middle), "message")?.ts < before { &mut older } else { &mut newer } = middle;
+        let key = MessageBlockKey::of(id, middle);
+        let time = if sealed == Sealed::Hide && tables.messages.get(&key)?.is_none() {
+            // The last message of the block before stands in for it. So the block that spans `before` counts as older, so that nothing is missed.
+            let previous = key.block.checked_sub(1).map(|block| tables.extents_in(id, block..block + 1)).transpose()?;
+            previous
+                .iter()
+                .flatten()
+                .find_map(|extent| extent.mark(key.block - 1))
+                .map_or_else(Timestamp::default, |it| it.ts)
+        } else {
+            expect_row(expect_row(tables.block(key)?, "message")?.get(middle), "message")?.ts
+        };
+        *if time < before { &mut older } else { &mut newer } = middle;
     }
     Ok(older)
 }

@@ -26,12 +26,16 @@ pub(super) struct SealedBlocks {
     parts: Vec<Part>,
     /// The frames of the extent that can match, once they are known.
     candidates: Option<Frames>,
+    /// If an erasure has passed over its sealed blocks.
+    redacting: Option<Conversation>,
+    /// The scan has skipped a block that cannot be read.
+    pub(super) has_skipped: bool,
 }
 
 pub(super) enum Found {
     /// The block has a row.
     Hot,
-    /// No message of the block matches.
+    /// No message of the block matches, or it cannot be read.
     RuledOut,
     Sealed(Arc<MessageBlock>),
 }
@@ -51,7 +55,8 @@ impl SealedBlocks {
         let extent = tables.extent_of(id, newest)?;
         let rows = tables.extents.detach(ExtentKey { conversation: id, end: 0 }..=extent.key(id));
         let (cache, parts) = (tables.cache.clone(), extent.frame_parts().collect());
-        Ok(Some(Self { id, oldest, rows, cache, extent, parts, candidates: None }))
+        let redacting = (!conversation.erasing.is_empty()).then(|| conversation.clone());
+        Ok(Some(Self { id, oldest, rows, cache, extent, parts, candidates: None, redacting, has_skipped: false }))
     }
 
     /// `is_dense`: the scan will read the blocks before this one too.
@@ -72,8 +77,12 @@ impl SealedBlocks {
             return Ok(Found::RuledOut);
         }
         if let Some(content) = self.cached(&self.parts[index]) {
-            return expect_row(content.frame().and_then(|frame| frame.get(block)).cloned(), "message")
-                .map(Found::Sealed);
+            let Some(frame) = content.frame() else {
+                self.has_skipped = true;
+                return Ok(Found::RuledOut);
+            };
+            let sealed = Arc::clone(expect_row(frame.get(block), "message")?);
+            return Ok(Found::Sealed(self.redacting.iter().fold(sealed, |sealed, of| of.redact(sealed))));
         }
         let ahead = if is_dense { AHEAD } else { 1 };
         let is_wanted = |part: &&Part| candidates & frame_bit(part.index) != 0 && part.blocks.end > self.oldest;
@@ -95,8 +104,10 @@ impl SealedBlocks {
         let Some(part) = self.extent.postings_part().filter(|_| matcher.terms().next().is_some()) else {
             return Ok(Frames::MAX);
         };
-        if let Some(Content::Postings(postings)) = self.cached(&part).as_deref() {
-            return Ok(postings.candidates(matcher.terms()));
+        match self.cached(&part).as_deref() {
+            Some(Content::Postings(postings)) => return Ok(postings.candidates(matcher.terms())),
+            Some(_) => return Ok(Frames::MAX),
+            None => {}
         }
         let mut fetches = Fetch::of(&self.extent, [part], self.cache.as_ref());
         for extent in self.earlier(AHEAD - 1)? {
@@ -130,6 +141,6 @@ impl SealedBlocks {
     }
 
     fn lack(&self, block: u64, fetches: Vec<Fetch>) -> Error {
-        Error::Sealed(Box::new(Need { span: Span { conversation: self.id, blocks: block..block + 1 }, fetches }))
+        Need::error(Span { conversation: self.id, blocks: block..block + 1 }, fetches)
     }
 }

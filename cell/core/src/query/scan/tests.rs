@@ -226,7 +226,7 @@ fn long_bodies_use_up_the_work_sooner() {
     }
     let scan = cell.state.scan(None, id, Span { work: 250, ..ALL }).unwrap().unwrap();
     let result = scan.find(&Matcher::of_terms(["x"]), UNLIMITED, ScanResult::default()).unwrap().0;
-    assert_eq!(result, ScanResult { messages: Vec::new(), next: Some(Cseq::new(7)), bytes: 0, work: 300 });
+    assert_eq!(result, ScanResult { next: Some(Cseq::new(7)), work: 300, ..ScanResult::default() });
 }
 
 #[test]

@@ -17,7 +17,7 @@ use cell_core::view::OwnSettings;
 use cell_core::{Attachment, Command, Erased, Rejection, Reply, SentMessages, State};
 use cell_gateway::token::CLOCK_SKEW_MAX;
 use cell_raft::{Replica, Unavailable};
-use cell_types::{ConversationId, Cseq, DeviceId, FileInfo, PlacementKey, Timestamp, UserId};
+use cell_types::{ConversationId, Cseq, DeviceId, FileInfo, Level, PlacementKey, Timestamp, UserId};
 use serde_json::{Value, json};
 
 use crate::chat::home::{Home, convert};
@@ -154,16 +154,21 @@ impl UserData {
         after: Cseq,
         before: Option<Timestamp>,
     ) -> Result<ErasedPart, Error> {
-        let (after, is_skipping) = self.home.cold.query(|state| state.skip_sealed(&user, of, after)).await?;
-        if is_skipping {
-            return Ok(ErasedPart { messages: 0, reactions: 0, rest: Remainder::After(after) });
-        }
         let erase = EraseConversation { user, conversation: of, after };
-        let command = match before {
-            Some(before) => ErasureCommand::RepeatInConversation(erase, before).into(),
-            None => Command::EraseConversation(erase),
+        let may_hide = self.replica.level() >= Level::UNREADABLE_HISTORY;
+        let hide = || self.propose(ErasureCommand::WithoutSealed(erase.clone(), before).into());
+        let reply = if self.home.cold.query(|state| state.is_erasing_sealed(&erase.user, of)).await? {
+            hide().await
+        } else {
+            match self.erase_by_thawing(erase.clone(), before).await {
+                Err(Error::Cold(error)) if may_hide && !matches!(error, cold::Error::Rejected(_)) => {
+                    tracing::warn!(%error, conversation = %of, "an erasure hides sealed history until that can be read");
+                    hide().await
+                }
+                reply => reply,
+            }
         };
-        match self.propose(command).await? {
+        match reply? {
             Reply::Erased(Erased { next, messages, reactions, upto }) => {
                 let ErasedUpto { incarnation, eseq, cseq } = upto;
                 let erased = ErasedConversation { conversation: of, incarnation, eseq, cseq };
@@ -171,6 +176,25 @@ impl UserData {
             }
             other => Err(Error::Unexpected(Box::new(other))),
         }
+    }
+
+    async fn erase_by_thawing(&self, erase: EraseConversation, before: Option<Timestamp>) -> Result<Reply, Error> {
+        let skip = |state: &State| state.skip_sealed(&erase.user, erase.conversation, erase.after);
+        let (after, is_skipping) = self.home.cold.query(skip).await?;
+        if is_skipping {
+            return Ok(Reply::Erased(Erased {
+                next: Some(after),
+                messages: 0,
+                reactions: 0,
+                upto: ErasedUpto::default(),
+            }));
+        }
+        let erase = EraseConversation { after, ..erase };
+        self.propose(match before {
+            Some(before) => ErasureCommand::RepeatInConversation(erase, before).into(),
+            None => Command::EraseConversation(erase),
+        })
+        .await
     }
 
     pub(crate) async fn erase_user(

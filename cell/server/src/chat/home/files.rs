@@ -169,6 +169,10 @@ impl Home {
 
     fn store_for(&self, size: u64) -> Result<&Files, Failure> {
         let files = self.store()?;
+        if files.is_read_only() {
+            let why = "this cluster is a guest in the attachment store, and accepts no upload until it is promoted";
+            return Err(Failure::new(ErrorCode::Unavailable, why));
+        }
         if size > files.size_max {
             return Err(Failure::new(
                 ErrorCode::TooLarge,

@@ -88,6 +88,11 @@ impl Pacing {
         Cost { conversation, writer, copies, bytes: (len * mailboxes.max(1)) as u64 }
     }
 
+    /// The cost of bytes that a short command makes the cell store: evidence, or thawed history.
+    pub(super) const fn cost_of_bytes(writer: UserKey, bytes: u64) -> Cost {
+        Cost { conversation: None, writer, copies: bytes.div_ceil(UNIT_BYTES as u64), bytes }
+    }
+
     /// The cost of a file, which is stored once and counts only against the quota.
     pub(super) const fn cost_of_file(writer: UserKey, bytes: u64) -> Cost {
         Cost { conversation: None, writer, copies: 0, bytes }

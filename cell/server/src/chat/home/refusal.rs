@@ -86,14 +86,23 @@ pub(super) fn rejected(rejection: Rejection) -> Failure {
     Failure { retry_ms, is_misrouted, ..Failure::new(code, rejection.to_string()) }
 }
 
+/// Only a person can end this failure.
+const DAMAGED_RETRY_MS: u64 = 60_000;
+
 /// Clients learn neither the store's address nor its response.
 impl From<cold::Error> for Failure {
     fn from(error: cold::Error) -> Self {
         let why = match (&error, error.problem()) {
             (cold::Error::Unavailable(error), _) => return unavailable(error),
             (cold::Error::Rejected(Rejection::NotOwner), _) => return Self::misrouted(error.to_string()),
+            (cold::Error::Refused(failure), _) => return failure.clone(),
+            (cold::Error::NoRoom, _) => return disk_full(),
             (cold::Error::Off, _) => "is not configured",
-            (_, Some((cell_types::cold::ColdProblem::Damaged, _))) => "has lost a part of it",
+            (_, Some((cell_types::cold::ColdProblem::Damaged, _))) => {
+                let why =
+                    "this needs old history, and cold storage has lost a part of it; an administrator must repair that";
+                return Self::new(ErrorCode::Unavailable, why).retry_after(DAMAGED_RETRY_MS);
+            }
             _ => "is unavailable",
         };
         Self::new(ErrorCode::Unavailable, format!("this needs old history, and cold storage {why}; retry later"))

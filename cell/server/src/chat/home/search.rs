@@ -54,6 +54,7 @@ pub(super) struct SearchRequest {
 struct Page {
     messages: Vec<Message>,
     next: Option<String>,
+    is_incomplete: bool,
 }
 
 impl Home {
@@ -104,7 +105,11 @@ impl Home {
         let (matches, replies) = with_deadline(Instant::now(), self.find(id, query)).await?;
         let messages =
             matches.messages.into_iter().map(|message| render::counted_view(id, message, &replies)).collect();
-        Ok(Page { messages, next: matches.next.map(|next| cursor::within(id, next)) })
+        Ok(Page {
+            messages,
+            next: matches.next.map(|next| cursor::within(id, next)),
+            is_incomplete: matches.is_incomplete,
+        })
     }
 
     async fn search_user(&self, user: &UserId, Search { filter, cursor, limit }: Search) -> Result<Page, Failure> {
@@ -121,13 +126,18 @@ impl Home {
             let step = SearchStep::Messages { user: user.clone(), filter: filter.clone(), newest, count, bytes, work };
             let request = Request::Conversation(conversation, ConversationOp::SearchAs(step));
             let (matches, replies) = match with_deadline(began, self.router.call(conversation.home(), request)).await {
-                Ok(response) => response.unpack::<(ScanResult, ReplyCounts)>()?,
+                // An incomplete result has a third field.
+                Ok(response) => match response.unpack::<(ScanResult, ReplyCounts, bool)>() {
+                    Ok((matches, replies, is_incomplete)) => (ScanResult { is_incomplete, ..matches }, replies),
+                    Err(_) => response.unpack()?,
+                },
                 // The user's list lags behind a removal.
                 Err(failure) if failure.code == ErrorCode::NotFound => continue,
                 Err(failure) if done == 0 => return Err(failure),
                 // The next request begins here, and reports the failure if it persists.
                 Err(_) => return Ok(page.continued_at(user, position)),
             };
+            page.is_incomplete |= matches.is_incomplete;
             page.messages.extend(
                 matches.messages.into_iter().map(|message| render::counted_view(conversation, message, &replies)),
             );
@@ -161,12 +171,13 @@ impl Page {
     }
 
     fn into_answer(self) -> Answer {
-        Answer::Found { messages: self.messages, next: self.next }
+        let Self { messages, next, is_incomplete } = self;
+        if is_incomplete { Answer::PartlyFound { messages, next } } else { Answer::Found { messages, next } }
     }
 
     fn into_json(self) -> Json {
         let msgs = self.messages.iter().map(|message| render::raw(|out| message.write_json(out))).collect();
-        Json::of(&model::Found { msgs, next: self.next })
+        Json::of(&model::Found { msgs, next: self.next, incomplete: self.is_incomplete.then_some(true) })
     }
 }
 

@@ -30,19 +30,30 @@ struct Spent {
     by_sender: HashMap<UserKey, u32>,
 }
 
+impl Spent {
+    fn is_used_up(&self, from: UserKey) -> bool {
+        self.receivers >= RECEIVERS_PER_S_MAX || self.by_sender.get(&from).is_some_and(|own| *own >= SIGNALS_PER_S_MAX)
+    }
+}
+
 impl SignalRates {
     /// Runs every second.
     pub(super) fn reset(&self) {
         *self.lock() = HashMap::new();
     }
 
+    /// Whether [`Self::take`] would refuse. It needs no audience.
+    fn is_used_up(&self, id: ConversationId, from: UserKey) -> bool {
+        self.lock().get(&id).is_some_and(|spent| spent.is_used_up(from))
+    }
+
     fn take(&self, id: ConversationId, from: UserKey, receivers: usize) -> bool {
         let mut all = self.lock();
         let spent = all.entry(id).or_default();
-        let own = spent.by_sender.entry(from).or_default();
-        let is_allowed = *own < SIGNALS_PER_S_MAX && spent.receivers < RECEIVERS_PER_S_MAX;
+        let is_allowed = !spent.is_used_up(from);
         if is_allowed {
-            (*own, spent.receivers) = (*own + 1, spent.receivers + receivers.max(RECEIVERS_MIN));
+            *spent.by_sender.entry(from).or_default() += 1;
+            spent.receivers += receivers.max(RECEIVERS_MIN);
         }
         is_allowed
     }
@@ -76,11 +87,12 @@ impl Home {
     /// Returns the members who get it.
     fn admit_signal(&self, from: &UserId, id: ConversationId, is_client: bool) -> Result<Vec<UserKey>, Failure> {
         self.check_caught_up()?;
+        let too_many = || too_fast(1_000, "too many signals of this sender or in this conversation; retry later");
+        if self.signal_rates.is_used_up(id, from.key()) {
+            return Err(too_many());
+        }
         let members = self.replica.query(|state| state.signal_audience(from, id, is_client));
         let members = members.ok_or_else(|| Failure::misrouted(STOPPED))?.map_err(refusal)?;
-        if !self.signal_rates.take(id, from.key(), members.len()) {
-            return Err(too_fast(1_000, "too many signals of this sender or in this conversation; retry later"));
-        }
-        Ok(members)
+        if self.signal_rates.take(id, from.key(), members.len()) { Ok(members) } else { Err(too_many()) }
     }
 }

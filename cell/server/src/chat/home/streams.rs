@@ -2,6 +2,7 @@
 
 use cell_raft::runtime::spawn;
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -26,13 +27,17 @@ const PERIOD: Duration = Duration::from_secs(1);
 /// In every so many periods, the leader looks for streams of which it has got no piece.
 const SEARCH_PERIODS: u64 = 5;
 
-/// The most streams whose text a leader holds: 256 MiB at worst.
+/// The most streams whose text a leader holds.
 const STREAMS_MAX: usize = 4_096;
+
+/// The most text in all of them. With its copies for sessions, it takes about four times as much memory.
+const TEXT_LEN_MAX: usize = 32 << 20;
 
 type Key = (ConversationId, Cseq);
 
+/// The streams, and at least the length of their texts.
 #[derive(Default)]
-pub(super) struct Streams(Mutex<BTreeMap<Key, Stream>>);
+pub(super) struct Streams(Mutex<BTreeMap<Key, Stream>>, AtomicUsize);
 
 struct Stream {
     text: String,
@@ -52,6 +57,9 @@ impl Streams {
         if all.len() >= STREAMS_MAX && !all.contains_key(&key) {
             return Err(too_fast(1_000, "this cell has too many open streams; retry later"));
         }
+        if self.1.load(Ordering::Relaxed) + piece.len() > TEXT_LEN_MAX {
+            return Err(too_fast(1_000, "this cell holds too much text of open streams; retry later"));
+        }
         let stream = all.entry(key).or_insert_with(Stream::new);
         if at <= stream.text.len() && at + piece.len() > BODY_LEN_MAX {
             return Err(Failure::new(ErrorCode::TooLarge, format!("a streamed text has at most {BODY_LEN_MAX} bytes")));
@@ -61,7 +69,14 @@ impl Streams {
             ..Failure::new(ErrorCode::Conflict, format!("`at` must be {expected}; send the text again from there"))
         })?;
         stream.ends_at = Instant::now() + SILENCE_MAX;
+        self.1.fetch_add(piece.len(), Ordering::Relaxed);
         Ok(stream.text.clone())
+    }
+
+    /// Stops counting the streams that have ended.
+    fn recount(&self) {
+        let all = self.lock();
+        self.1.store(all.values().map(|stream| stream.text.len()).sum(), Ordering::Relaxed);
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<Key, Stream>> {
@@ -91,6 +106,7 @@ impl Home {
         for period in (0..SEARCH_PERIODS).cycle() {
             sleep(PERIOD).await;
             self.signal_rates.reset();
+            self.streams.recount();
             self.rooms.remove_expired(Instant::now());
             self.copies.remove_expired(Instant::now());
             if !self.is_caught_up() {

@@ -4,6 +4,8 @@ use cell_push::{Address, AddressError, Badge, Notification, Outcome, Provider, P
 use cell_types::{PushRegistration, Timestamp};
 use futures_util::future::BoxFuture;
 
+use crate::common::standing::{IS_GUEST, Outside};
+
 /// Sends notifications to devices.
 pub trait PushTransport: Send + Sync + 'static {
     /// Checks whether this registration could ever reach a device.
@@ -74,6 +76,38 @@ impl PushTransport for Pusher {
                 Err(why) => Some(Outcome::Refused { why }),
             }
         })
+    }
+}
+
+/// A guest's notifications wait like those for a provider that is down.
+impl PushTransport for Outside<dyn PushTransport> {
+    fn check(&self, registration: &PushRegistration) -> Result<(), String> {
+        self.1.check(registration)
+    }
+
+    fn push<'a>(
+        &'a self,
+        to: &'a PushRegistration,
+        notification: Notification,
+        now: Timestamp,
+    ) -> BoxFuture<'a, Outcome> {
+        if self.0.is_guest() {
+            return Box::pin(async { Outcome::Later { after: None, why: IS_GUEST.to_owned() } });
+        }
+        self.1.push(to, notification, now)
+    }
+
+    fn supports_badges(&self, to: &PushRegistration) -> bool {
+        !self.0.is_guest() && self.1.supports_badges(to)
+    }
+
+    fn send_badge<'a>(
+        &'a self,
+        to: &'a PushRegistration,
+        badge: Badge,
+        now: Timestamp,
+    ) -> BoxFuture<'a, Option<Outcome>> {
+        if self.0.is_guest() { Box::pin(async { None }) } else { self.1.send_badge(to, badge, now) }
     }
 }
 

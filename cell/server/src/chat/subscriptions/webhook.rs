@@ -64,7 +64,7 @@ impl Webhook {
     async fn run_while_leading(&self) -> Result<(), Failure> {
         let (mut schedule, mut requests) = (Schedule::new(Instant::now()), FuturesUnordered::new());
         let (mut cursor, mut next_scan) = (None, Instant::now());
-        while self.service.is_leader() {
+        while self.service.is_leader() && self.endpoint.is_open() {
             if next_scan <= Instant::now() {
                 cursor = cursor.or(Some(ConversationId::FIRST));
                 next_scan = Instant::now() + SCAN_PERIOD;

@@ -71,7 +71,9 @@ impl Weigh for FromHome {
 
 fn answer(answer: &Answer) -> usize {
     match answer {
-        Answer::Page { messages, .. } | Answer::Found { messages, .. } => messages.iter().map(message).sum(),
+        Answer::Page { messages, .. } | Answer::Found { messages, .. } | Answer::PartlyFound { messages, .. } => {
+            messages.iter().map(message).sum()
+        }
         Answer::Conversations { conversations: all, .. } => conversations(all),
         Answer::Members { members, .. } => ENVELOPE_LEN * members.len(),
         Answer::Receipts { receipts, .. } => ENVELOPE_LEN * receipts.len(),

@@ -26,7 +26,8 @@ const BATCH_BYTES: u64 = 4 << 20;
 /// Only a new leader's first batch can be this large. It must fit into one object.
 const OBJECT_BYTES_MAX: u64 = 96 << 20;
 
-const HEARTBEAT_PERIOD: Duration = Duration::from_secs(60);
+/// A restored cluster takes the store over when the heartbeats stop.
+pub(crate) const HEARTBEAT_PERIOD: Duration = Duration::from_secs(10);
 
 /// A heartbeat's time lies this far in the past, because an entry may have its timestamp but not be in the log yet.
 const HEARTBEAT_MARGIN: Duration = Duration::from_secs(2);
@@ -115,7 +116,7 @@ impl LogWriter<'_> {
                 self.send(batch).await?;
                 continue;
             }
-            if has_waited(HEARTBEAT_PERIOD) && self.send_heartbeat().await? {
+            if is_due && has_waited(HEARTBEAT_PERIOD) && self.send_heartbeat().await? {
                 sent_at = Some(Instant::now());
             }
             sleep(TICK).await;

@@ -31,15 +31,17 @@ mod survey;
 mod tests;
 pub(crate) mod verify;
 
-pub(crate) use self::probe::store_use;
+pub(crate) use self::log::HEARTBEAT_PERIOD;
+pub(crate) use self::probe::{Heartbeat, store_use};
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use cell_backup::{CellsStore, ClusterFile, ClusterSettings, Key, Note, Store};
+use cell_backup::{CellsStore, ClusterFile, ClusterSettings, Key, Note, NoteKind, Store};
 use cell_raft::Replica;
 use cell_raft::seams::Entropy;
+use cell_types::custody::Standing;
 use cell_types::restore::{BackupProblem, BackupStatus, StoreUse};
 use cell_types::{CellName, ClusterId};
 use tokio::sync::watch;
@@ -50,6 +52,7 @@ use crate::cluster::gossip::DescriptorSet;
 use crate::cluster::peers::FencingState;
 use crate::cluster::rpc::Router;
 use crate::common::application::Files;
+use crate::common::standing::SharedStanding;
 use crate::common::vital;
 use crate::durability::pieces::Pieces;
 use crate::durability::restore::{OpenSource, Source, SourceKind, Sources};
@@ -70,8 +73,9 @@ pub struct Stores {
     pub backup: Option<Settings>,
     /// The store of another cluster, from which this one is restored.
     pub restore: Option<OpenSource>,
-    /// Whether the restore source and the backup store are the same store.
-    pub takes_over: bool,
+    /// The same store, for the segments that it holds.
+    pub restored_segments: Option<Arc<dyn Store>>,
+    pub standing: SharedStanding,
     pub cold: Option<super::cold::Settings>,
 }
 
@@ -120,6 +124,9 @@ pub(crate) struct Parts {
     pub(crate) fencing: Arc<FencingState>,
     pub(crate) router: Arc<Router>,
     pub(crate) files: Option<Files>,
+    pub(crate) standing: SharedStanding,
+    /// Set once cold storage has started, which needs the backup too.
+    pub(crate) sealed: Arc<std::sync::OnceLock<std::sync::Weak<super::cold::Cold>>>,
 }
 
 /// The backup of this replica's cell. It works only while the replica leads.
@@ -204,6 +211,13 @@ impl Backups {
             return Ok(());
         }
         let leader = self.leader().ok_or(Refused::NotLeader)?;
+        // A guest in the store has no backup. An heir soon has one, and the notes that it repeats are there already.
+        let is_foreign = matches!(leader.ledger().problem(), Some((BackupProblem::StoreInUse, _)));
+        match self.parts.standing.get() {
+            Standing::Guest if is_foreign => return Ok(()),
+            Standing::Heir if matches!(note.kind, NoteKind::RepeatedErasure(_)) => return Ok(()),
+            _ => {}
+        }
         match timeout(NOTE_TIMEOUT, async { leader.session().await.put_note(note).await }).await {
             Ok(stored) => stored.map_err(|error| Refused::Store(error.to_string())),
             Err(_) if !self.leader().is_some_and(|now| Arc::ptr_eq(&now, &leader)) => Err(Refused::NotLeader),
@@ -273,8 +287,11 @@ impl Stores {
         let (own, process_parts) = (self.backup.clone(), parts.clone());
         let backup = Arc::new(move || own.as_ref().map(|settings| settings.source(&process_parts)).transpose());
         let other = self.restore.clone().unwrap_or_else(|| Arc::new(|| Ok(None)));
-        let cold = self.cold.as_ref().map(|cold| cold.store.clone());
-        Sources { backup, other, takes_over: self.takes_over, files: parts.files.clone(), cold }
+        let cold = self.cold.as_ref().and_then(|cold| match &cold.store {
+            super::cold::Destination::External { store, .. } => Some(store.clone()),
+            super::cold::Destination::Cells => None,
+        });
+        Sources { backup, other, files: parts.files.clone(), cold, standing: self.standing.clone() }
     }
 }
 

@@ -162,7 +162,7 @@ async fn entries_are_stored_within_two_seconds_and_an_idle_cell_writes_heartbeat
 
     let (chain, status) = (cell.chain().await, cell.assembly.backups.status().unwrap());
     assert_eq!(chain.last_index, cell.assembly.replica.applied_state().unwrap().index);
-    assert_eq!((chain.heartbeats.len(), Some(chain.stored_until), status.lag_ms), (2, status.stored_until, 0));
+    assert_eq!((chain.heartbeats.len(), Some(chain.stored_until), status.lag_ms), (4, status.stored_until, 0));
     assert_eq!(cell.verify().await, [""; 0]);
 }
 

@@ -6,10 +6,13 @@
 mod attachments;
 
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::time::Duration;
 
 use cell_backup::cells::Depth;
-use cell_backup::{Chain, ClusterSettings, LogName, NOTES_PREFIX, Target, cell_prefix, chain};
+use cell_backup::{
+    Chain, ClusterSettings, Credentials, Location, LogName, NOTES_PREFIX, Store, Target, cell_prefix, chain, location,
+};
 use cell_raft::load::Loader;
 use cell_types::restore::{BackupProgress, Verification};
 use cell_types::{CellName, Level};
@@ -85,6 +88,9 @@ async fn verify_own(leader: &Leader, session: &Session, is_requested: bool) -> F
         }
         attachments::verify_own(leader, session, is_requested, &mut findings).await;
     }
+    if let Some(cold) = leader.parts.sealed.get().and_then(std::sync::Weak::upgrade) {
+        cold.missing_segments().await.into_iter().for_each(|problem| findings.add(problem, None));
+    }
     let Some((cells, chain)) = session.cells.as_ref().zip(findings.chain.take()) else { return findings };
     match cells.check(&chain.names(), Depth::Contents).await {
         Ok(report) => {
@@ -106,6 +112,13 @@ pub(crate) async fn verify(source: &Source, cell: &CellName, loader: Loader, pro
         let base = read_tip(source, cell_backup::catalog::Tip::Base(chain.base.clone())).await;
         let settings =
             findings.check_settings(source, base.is_ok_and(|state| state.level >= Level::CLUSTER_BACKUPS)).await;
+        match open_cold_store(settings.as_ref()) {
+            Ok(cold) => match restore::missing_segments(&file, &*source.store, cold.as_deref()).await {
+                Ok(missing) => missing.into_iter().for_each(|problem| findings.add(problem, None)),
+                Err(error) => findings.add(error.to_string(), None),
+            },
+            Err(error) => findings.add(format!("failed to open the store of sealed history: {error}"), None),
+        }
         match settings.and_then(|settings| settings.attachments).map(|stored| AttachmentStore::open(source, &stored)) {
             Some(Ok(location)) => attachments::verify_loaded(&location, Uploads::of_file(&file), &mut findings).await,
             Some(Err(error)) => findings.add(format!("failed to open the bucket of the attachments: {error}"), None),
@@ -114,6 +127,15 @@ pub(crate) async fn verify(source: &Source, cell: &CellName, loader: Loader, pro
     }
     file.discard().await;
     findings
+}
+
+/// The folder or bucket of the stored `spec.coldStorage`. A bucket is opened with the credentials of the environment.
+fn open_cold_store(settings: Option<&ClusterSettings>) -> Result<Option<Arc<dyn Store>>, location::Error> {
+    let field = |name: &str| settings?.spec.as_ref()?["coldStorage"][name].as_str();
+    match field("store").map(|store| Location::new(store, field("endpoint"), field("region"))).transpose()? {
+        None | Some(Location::None | Location::Cells) => Ok(None),
+        Some(location) => location.open(&Credentials::from_env()).map(Some),
+    }
 }
 
 /// Verifies the newest chain of a cell, and the notes that the cell has written since its base.

@@ -22,8 +22,22 @@ pub(crate) enum Error {
     Damaged(SegmentId, Damaged),
     #[error("{0} is damaged: it has another length or checksum than when it was written")]
     Checksum(SegmentId),
-    #[error("sealed history is in {0}, and not in this store; set spec.coldStorage.store to that again")]
+    #[error("{0} is missing or cut short; put it back, or give up its messages with `cold lose`")]
+    Missing(SegmentId),
+    #[error(
+        "sealed history is in {0}, and not all of it is in this store; copy all objects, or set spec.coldStorage.store to that again"
+    )]
     OtherStore(String),
+    #[error("the store belongs to the cluster {}, so nothing is sealed or deleted; use a copy of the store, or run `promote`", .0.cluster)]
+    StoreInUse(cell_backup::ClusterFile),
+    #[error("a guest cannot change the original's store; run `promote` first")]
+    Guest,
+    #[error("placeholders for lost messages need a finalized upgrade")]
+    OldLevel,
+    #[error("the volume has no room for thawed history")]
+    NoRoom,
+    #[error("{}", .0.message)]
+    Refused(cell_protocol::Failure),
     #[error("another cell did not answer: {0}")]
     Peer(String),
     #[error("the store did not respond in time")]
@@ -49,9 +63,18 @@ impl Error {
                 _ => ColdProblem::StoreUnreachable,
             },
             Self::Owner(_) | Self::Timeout => ColdProblem::StoreUnreachable,
-            Self::Damaged(..) | Self::Checksum(_) => ColdProblem::Damaged,
+            Self::StoreInUse(_) => ColdProblem::StoreInUse,
+            Self::Damaged(..) | Self::Checksum(_) | Self::Missing(_) => ColdProblem::Damaged,
             Self::OtherStore(_) => ColdProblem::StoreChanged,
-            Self::Off | Self::Unavailable(_) | Self::Rejected(_) | Self::Peer(_) | Self::Moved => return None,
+            Self::Off
+            | Self::Unavailable(_)
+            | Self::Rejected(_)
+            | Self::Peer(_)
+            | Self::Moved
+            | Self::Guest
+            | Self::OldLevel
+            | Self::NoRoom
+            | Self::Refused(_) => return None,
         };
         Some((problem, self.to_string()))
     }

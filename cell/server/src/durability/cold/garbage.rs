@@ -71,29 +71,17 @@ pub(super) fn answer(
     Ok(Count { owned, time: census.map(|census| census.time), live })
 }
 
-/// `guest` is this cluster's value of [`Segment::guest`].
-pub(super) async fn collect(leader: &Leader, guest: Option<u128>) -> Result<(), Error> {
+/// Only the store's owner may call it.
+pub(super) async fn collect(leader: &Leader) -> Result<(), Error> {
     let cold = &leader.cold;
-    let is_own = |segment: &Segment| segment.guest == guest && segment.store == cold.settings.name;
     for batch in leader.inventory().await?.chunks(BATCH_LEN) {
-        let is_wasteful = |segment: &Segment| 2 * segment.usage.live.bytes < segment.len.into() || !is_own(segment);
+        // An orphan has no checksum.
+        let is_wasteful = |segment: &Segment| 2 * segment.usage.live.bytes < segment.len.into() || !segment.is_stored;
         let repack = batch.iter().filter(|(_, segment)| segment.usage.live.bytes > 0 && is_wasteful(segment));
         let (segments, repack): (Vec<_>, Vec<_>) =
             (batch.iter().map(|(id, _)| *id).collect(), repack.map(|(id, _)| *id).collect());
         let last = batch.iter().map(|(_, segment)| segment.last).max().expect("a batch is not empty");
-        let (mut counts, mut next) = (Vec::<Count>::new(), Some(batch[0].0.home));
-        while let Some(key) = next {
-            let count: Count =
-                match cold.call(key, &Op::Count { key, segments: segments.clone(), repack: repack.clone() }).await {
-                    Ok(count) => count,
-                    Err(error) => {
-                        tracing::debug!(%error, "failed to count the references to segments; they are kept");
-                        break;
-                    }
-                };
-            next = u64::try_from(count.owned.0.end()).ok().map(PlacementKey::new).filter(|next| *next <= last);
-            counts.push(count);
-        }
+        let mut counts = count(leader, (batch[0].0.home, last), &segments, &repack).await;
         if is_planted(Planted::GarbageIgnoresOtherCells) {
             let ranges = cold.query(|state| Ok(state.ranges().to_vec()))?;
             counts.iter_mut().filter(|count| !ranges.contains(&count.owned)).for_each(|count| count.live.clear());
@@ -103,7 +91,7 @@ pub(super) async fn collect(leader: &Leader, guest: Option<u128>) -> Result<(), 
             match judge(*id, segment, &counts, cold.parts.replica.time(), cold.settings.keep) {
                 Verdict::Keep(usage) if usage != segment.usage => changes.push((*id, usage)),
                 Verdict::Keep(_) | Verdict::Unknown => {}
-                Verdict::Delete => delete(leader, *id, is_own(segment)).await?,
+                Verdict::Delete => delete(leader, *id).await?,
             }
         }
         if !changes.is_empty() {
@@ -113,16 +101,40 @@ pub(super) async fn collect(leader: &Leader, guest: Option<u128>) -> Result<(), 
     leader.inventory().await.map(drop)
 }
 
-/// A copy of a cluster only forgets the segments of the original.
-async fn delete(leader: &Leader, id: SegmentId, is_own: bool) -> Result<(), Error> {
+/// Asks the owners of these keys, in order and until one fails. Their next walks move their extents out of `repack`.
+pub(super) async fn count(
+    leader: &Leader,
+    (first, last): (PlacementKey, PlacementKey),
+    segments: &[SegmentId],
+    repack: &[SegmentId],
+) -> Vec<Count> {
+    let (mut counts, mut next) = (Vec::new(), Some(first));
+    while let Some(key) = next {
+        let request = Op::Count { key, segments: segments.to_vec(), repack: repack.to_vec() };
+        let count: Count = match leader.cold.call(key, &request).await {
+            Ok(count) => count,
+            Err(error) => {
+                tracing::debug!(%error, "failed to count the references to segments; they are kept");
+                break;
+            }
+        };
+        next = u64::try_from(count.owned.0.end()).ok().map(PlacementKey::new).filter(|next| *next <= last);
+        counts.push(count);
+    }
+    counts
+}
+
+async fn delete(leader: &Leader, id: SegmentId) -> Result<(), Error> {
     let (cold, _changing) = (&leader.cold, leader.changing.lock().await);
     cold.parts.replica.read_index().await?;
     let Some(segment) = cold.query(|state| state.segment(id))?.filter(|it| it.usage.unreferenced.is_some()) else {
         return Ok(());
     };
-    if is_own {
-        cold.delete(id, &segment).await?;
+    // A walk can take hours, and the cluster may have lost the store since its start.
+    if !cold.is_owner(false).await? {
+        return Err(Error::Guest);
     }
+    cold.delete(id, &segment).await?;
     tracing::info!(segment = %id, bytes = segment.len, "deleted a segment that has no references");
     cold.commit(ColdCommand::Forget(id)).await.map(drop)
 }

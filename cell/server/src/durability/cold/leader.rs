@@ -12,16 +12,19 @@ use cell_raft::Status;
 use cell_types::cold::{ColdProblem, ColdRun, ColdStatus, ColdTask};
 use cell_types::{Level, OwnedRange};
 use tokio::task::yield_now;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::garbage::Census;
-use super::{Enabled, Error, lock, repair, seal, verify};
+use super::{Enabled, Error, audit, lock, repair, seal, verify};
 
 /// How often a task checks whether it has work.
 pub(super) const TICK: Duration = Duration::from_millis(200);
 
 /// The interval of one small read, by which an idle cell notices that its store is unreachable, or has recovered.
 const PROBE_PERIOD: Duration = Duration::from_secs(5);
+
+/// The shortest time between two walks that a lack of room causes.
+const ROOM_PERIOD: Duration = Duration::from_mins(10);
 
 /// The rows of segments that are read under one lock.
 const PAGE_LEN: usize = 256;
@@ -51,6 +54,13 @@ pub(super) struct Ledger {
     pub(super) census: Vec<Census>,
     /// Segments whose owners want them emptied.
     pub(super) repack: BTreeSet<SegmentId>,
+    /// The next sealing replaces unreadable messages with placeholders.
+    pub(super) accepts_loss: bool,
+    /// The segment that is being written.
+    pub(super) writing: Option<SegmentId>,
+    /// The last check has found the pieces of every segment that can be read at all.
+    pub(super) has_all_pieces: bool,
+    room_requested_at: Option<Instant>,
 }
 
 /// What has found a problem.
@@ -60,6 +70,7 @@ pub(super) enum Source {
     Read,
     Seal,
     Repair,
+    Audit,
     Verify,
 }
 
@@ -88,6 +99,7 @@ pub(super) async fn follow_terms(cold: Arc<Enabled>, is_idle: Arc<dyn Fn() -> bo
                 biased;
                 never = Box::pin(leader.watch()) => never,
                 never = Box::pin(repair::run(&leader)) => never,
+                never = Box::pin(audit::run(&leader)) => never,
                 never = Box::pin(verify::run(&leader)) => never,
                 never = Box::pin(seal::run(&leader)) => never,
             }
@@ -125,9 +137,23 @@ impl Leader {
 
     /// The number derives from the time, so that the numbers of different leaders are in order.
     pub(super) fn request(&self, task: ColdTask) -> u64 {
-        let requested = &mut self.ledger().requested[task as usize];
+        let mut ledger = self.ledger();
+        ledger.accepts_loss |= task == ColdTask::Lose;
+        let requested = &mut ledger.requested[usize::from(task == ColdTask::Verify)];
         *requested = self.cold.parts.replica.time().as_millis().max(*requested + 1);
         *requested
+    }
+
+    /// Requests a sealing, so that thawed blocks leave a volume that is nearly full.
+    pub(super) fn make_room(&self) {
+        if self.ledger().room_requested_at.is_none_or(|at| at.elapsed() >= ROOM_PERIOD) {
+            self.ledger().room_requested_at = Some(Instant::now());
+            self.request(ColdTask::Seal);
+        }
+    }
+
+    pub(super) fn segments(&self) -> u64 {
+        self.ledger().totals.as_ref().map_or(0, |(totals, _)| totals.segments)
     }
 
     /// Waits for a request or a time, and begins a run. Returns whether it was requested.
@@ -195,15 +221,18 @@ impl Leader {
             }
             yield_now().await;
         }
-        let mut totals = ColdStatus::default();
-        for (_, segment) in &all {
+        let (mut totals, writing) = (ColdStatus::default(), self.ledger().writing);
+        for (id, segment) in &all {
             let stored = if segment.is_stored { stored_bytes(segment) } else { 0 };
             (totals.segments, totals.bytes) = (totals.segments + u64::from(segment.is_stored), totals.bytes + stored);
             if totals.store.is_empty() && segment.store != self.cold.settings.name {
                 totals.store.clone_from(&segment.store);
             }
             totals.messages += segment.usage.live.messages;
-            totals.holders.extend(segment.pieces.iter().map(|piece| piece.holder.clone()));
+            // Nothing needs the pieces of a write that has failed.
+            if segment.is_stored || segment.usage.live.bytes > 0 || writing == Some(*id) {
+                totals.holders.extend(segment.pieces.iter().map(|piece| piece.holder.clone()));
+            }
         }
         self.ledger().totals = Some((totals, ranges));
         Ok(all)
@@ -226,7 +255,12 @@ impl Leader {
             loop {
                 self.report(Source::Probe, self.check_store().await.err().as_ref());
                 let failed = lock(&self.cold.failed).take();
-                let outcome = if let Some(fetch) = &failed { self.cold.load(fetch).await.err() } else { None };
+                let outcome = match &failed {
+                    Some(fetch) => {
+                        timeout(PROBE_PERIOD, self.cold.load(fetch)).await.unwrap_or(Err(Error::Timeout)).err()
+                    }
+                    None => None,
+                };
                 self.report(Source::Read, outcome.as_ref());
                 if outcome.is_some() {
                     *lock(&self.cold.failed) = failed;
@@ -241,21 +275,18 @@ impl Leader {
         }
     }
 
-    /// Fails unless the store is reachable and is the one that has the cell's segments. Returns [`Enabled::guest`].
-    pub(super) async fn check_store(&self) -> Result<Option<u128>, Error> {
+    /// Fails unless the store is reachable, and is the one that has the cell's segments or a copy of it. Returns
+    /// [`Enabled::is_owner`].
+    pub(super) async fn check_store(&self) -> Result<bool, Error> {
         let mut known = self.cold.query(|state| state.segments(None, PAGE_LEN))?;
-        known.retain(|(_, segment)| segment.is_stored);
-        let is_elsewhere = |segment: &Segment| segment.store != self.cold.settings.name && segment.usage.live.bytes > 0;
-        // An administrator may have copied the objects.
-        if let Some((id, segment)) = known.iter().find(|(_, segment)| is_elsewhere(segment)) {
-            match self.cold.read_range(*id, 0..1).await {
-                Err(Error::Store(error)) if error.is_not_found() => {
-                    return Err(Error::OtherStore(segment.store.clone()));
-                }
-                result => drop(result?),
-            }
+        let is_here = |segment: &Segment| segment.store == self.cold.settings.name;
+        known.retain(|(_, segment)| segment.is_stored && (is_here(segment) || segment.usage.live.bytes > 0));
+        let elsewhere = known.iter().find(|(_, segment)| !is_here(segment)).map(|(_, segment)| segment.store.clone());
+        match (self.cold.is_owner(known.is_empty()).await, elsewhere) {
+            (Err(Error::Store(error)), Some(store)) if error.is_not_found() => Err(Error::OtherStore(store)),
+            (Ok(_), Some(store)) if self.cold.is_in_cells() => Err(Error::OtherStore(store)),
+            (checked, _) => checked,
         }
-        self.cold.guest(known.iter().all(|(_, segment)| segment.store != self.cold.settings.name)).await
     }
 }
 

@@ -7,9 +7,11 @@
 //!   seal     walks the ranges daily or on request, writes segments, and takes the census of references
 //!   garbage  counts each segment's references in all cells, and deletes it once there have been none for long enough
 //!   repair   checks pieces, and rebuilds those that are missing
+//!   audit    checks that the segments exist, and copies those in pieces to the backup
 //!   verify   reads every referenced segment, on request
 //! ```
 
+mod audit;
 mod error;
 mod garbage;
 mod leader;
@@ -32,17 +34,20 @@ use cell_protocol::Failure;
 use cell_raft::Replica;
 use cell_raft::seams::{Entropy, Volume};
 use cell_types::cold::{ColdStatus, ColdTask};
-use cell_types::{CellName, PlacementKey};
+use cell_types::{CellName, Level, PlacementKey};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Semaphore;
 
+pub(crate) use self::audit::{folder_of, list_segments};
 pub(crate) use self::error::Error;
 use self::leader::Leader;
+pub(crate) use self::read::REQUEST_MAX;
 pub use self::store_file::STORE_FILE;
 use crate::cluster::gossip::DescriptorSet;
 use crate::cluster::peers::FencingState;
 use crate::cluster::rpc::Router;
+use crate::common::standing::SharedStanding;
 use crate::common::vital;
 use crate::durability::pieces::Pieces;
 
@@ -69,14 +74,25 @@ pub struct Settings {
 
 #[derive(Clone)]
 pub enum Destination {
-    /// A folder or a bucket. Its `cluster.json` names the cluster that may delete what it has not written itself.
+    /// A folder or a bucket. Its `cluster.json` names the only cluster that writes and deletes.
     External { store: Arc<dyn Store>, cluster: ClusterFile },
     /// Pieces on the volumes of other cells.
     Cells,
 }
 
+/// Where segments in pieces have whole copies, because the pieces are lost with the cluster.
+#[derive(Clone)]
+pub(crate) struct Copies {
+    /// The folder or bucket of the backup, and this cluster's identity.
+    pub(crate) backup: Option<(Arc<dyn Store>, ClusterFile)>,
+    /// The backup from which the cluster is restored.
+    pub(crate) restored: Option<Arc<dyn Store>>,
+}
+
 #[derive(Clone)]
 pub(crate) struct Parts {
+    pub(crate) standing: SharedStanding,
+    pub(crate) copies: Copies,
     pub(crate) cell: CellName,
     pub(crate) replica: Replica,
     pub(crate) router: Arc<Router>,
@@ -155,7 +171,26 @@ impl Cold {
 
     /// Starts a task. It has ended when the status has a finished run with at least the returned number.
     pub(crate) fn request(&self, task: ColdTask) -> Result<u64, Error> {
+        if task == ColdTask::Lose && self.replica.level() < Level::UNREADABLE_HISTORY {
+            return Err(Error::OldLevel);
+        }
         Ok(self.leader()?.request(task))
+    }
+
+    /// Why a restore would lack sealed history of this cell.
+    pub(crate) async fn missing_segments(&self) -> Vec<String> {
+        let errors = match self.leader() {
+            Ok(leader) => audit::check(&leader).await,
+            Err(Error::Off) => Vec::new(),
+            Err(error) => vec![error],
+        };
+        errors.iter().map(|error| format!("sealed history: {error}")).collect()
+    }
+
+    /// Whether a restored cell may still have segments whose only copy is in the backup.
+    pub(crate) fn is_recovering(&self) -> bool {
+        let has_source = self.enabled.as_ref().is_some_and(|it| it.is_in_cells() && it.parts.copies.restored.is_some());
+        has_source && !self.leader().is_ok_and(|leader| leader.ledger().has_all_pieces)
     }
 
     /// Executes another leader's request.

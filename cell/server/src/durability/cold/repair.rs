@@ -83,7 +83,7 @@ async fn check_all(
     let (mut inventory, mut weak, mut down) = (leader.inventory().await?, Vec::new(), BTreeSet::new());
     inventory.retain(|(_, segment)| segment.is_stored);
     let targets = leader.cold.targets(&leader.cold.parts.pieces.holders());
-    let mut degraded = BTreeSet::new();
+    let (mut degraded, mut unreadable) = (BTreeSet::new(), BTreeSet::new());
     for batch in inventory.chunks(BATCH_LEN) {
         let segments: Vec<_> = batch.iter().map(|(id, segment)| (*id, &**segment)).collect();
         for ((id, segment), mut checked) in segments.iter().zip(list(leader, &segments).await) {
@@ -94,6 +94,7 @@ async fn check_all(
                 down.insert(piece.holder.clone());
             }
             degraded.extend(is_degraded(&checked).then_some(*id));
+            unreadable.extend((spare(&checked) < 0).then_some(*id));
             if plan(&checked, &targets, is_settled) != Plan::default() {
                 weak.push((spare(&checked), *id, Segment::clone(segment), checked));
             }
@@ -105,9 +106,14 @@ async fn check_all(
     let mut outcome = Ok(u32::try_from(inventory.len()).unwrap_or(u32::MAX));
     for (_, id, segment, checked) in weak {
         let began = Instant::now();
-        outcome = repair(leader, id, &segment, checked, is_settled).await.and(outcome);
+        let repaired = repair(leader, id, &segment, checked, is_settled).await;
+        if repaired.as_ref().is_err_and(Error::is_damage) {
+            unreadable.remove(&id);
+        }
+        outcome = repaired.and(outcome);
         leader.pause(began).await;
     }
+    leader.ledger().has_all_pieces = unreadable.is_empty();
     outcome
 }
 

@@ -7,14 +7,14 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cell_backup::cells::{Coded, PIECES_MAX, preference_list};
 use cell_backup::store::{Call, Cause};
-use cell_backup::{Code, Holder, HolderState, Holders, cluster};
+use cell_backup::{Code, Holder, HolderState, Holders, Store, cluster};
 use cell_core::cold::{Piece, Segment, SegmentId};
 use cell_raft::runtime::run_blocking;
 use cell_types::ReplicaName;
 use futures_util::future::join_all;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{Destination, Enabled, Error, Op, lock};
+use super::{Copies, Destination, Enabled, Error, Op, lock};
 
 /// The rows of other cells' segments that a process remembers.
 const KNOWN_MAX: usize = 4_096;
@@ -61,40 +61,77 @@ impl Enabled {
         Ok((0..of).zip(up).map(|(index, holder)| Piece { of, index, holder }).collect())
     }
 
-    /// The value of [`Segment::guest`] for this cluster. With `may_claim`, a store without an owner becomes its own.
-    pub(super) async fn guest(&self, may_claim: bool) -> Result<Option<u128>, Error> {
-        let Destination::External { store, cluster } = &self.settings.store else { return Ok(None) };
+    /// Whether this cluster may write and delete. With `may_claim`, a store without an owner becomes its own.
+    pub(super) async fn is_owner(&self, may_claim: bool) -> Result<bool, Error> {
+        let Destination::External { store, cluster } = &self.settings.store else { return Ok(true) };
+        let was_guest = self.parts.standing.is_guest();
         match if may_claim { cluster.claim(&**store).await } else { cluster.check(&**store).await } {
-            Ok(()) => Ok(None),
-            Err(cluster::Error::StoreInUse(_)) => Ok(Some(cluster.uid)),
+            Ok(()) => Ok(true),
+            Err(cluster::Error::StoreInUse(_)) if was_guest => Ok(false),
+            Err(cluster::Error::StoreInUse(owner)) => Err(Error::StoreInUse(owner)),
             Err(cluster::Error::NoBackup) => Err(Call::Get.failed("cluster.json", Cause::NotFound).into()),
             Err(cluster::Error::Store(error)) => Err(error.into()),
             Err(error) => Err(error.into()),
         }
     }
 
+    /// The folder or bucket that must have every segment whole. For pieces, it is the backup's, if that is this cluster's own.
+    pub(super) async fn whole_store(&self) -> Result<Option<&dyn Store>, Error> {
+        if let Destination::External { store, .. } = &self.settings.store {
+            return Ok(Some(&**store));
+        }
+        let Some((store, own)) = &self.parts.copies.backup else { return Ok(None) };
+        match own.check(&**store).await {
+            Ok(()) => Ok(Some(&**store)),
+            Err(cluster::Error::StoreInUse(_)) => Ok(None),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Reads from a backup what the pieces lack.
+    async fn or_from_backup(&self, id: SegmentId, range: Range<usize>, mut error: Error) -> Result<Bytes, Error> {
+        let Copies { backup, restored } = &self.parts.copies;
+        for store in [backup.as_ref().map(|(store, _)| store), restored.as_ref()].into_iter().flatten() {
+            match store.get_range(&id.to_string(), range.clone()).await {
+                Ok(bytes) => return Ok(bytes),
+                Err(missing) if missing.is_not_found() => {}
+                Err(other) => error = other.into(),
+            }
+        }
+        Err(error)
+    }
+
     /// Returns once the object is durable and has been read back.
     pub(super) async fn write(&self, id: SegmentId, segment: &Segment, bytes: Bytes) -> Result<(), Error> {
         match &self.settings.store {
-            Destination::External { store, .. } => store.put(&id.to_string(), bytes).await?,
+            Destination::External { store, .. } => store.put(&id.to_string(), bytes.clone()).await?,
             Destination::Cells => {
                 let coded = self.coded(id, segment.pieces.len() as u8, &segment.pieces);
                 let targets: Vec<_> =
                     segment.pieces.iter().map(|piece| (piece.holder.clone(), piece.index.into())).collect();
                 coded
-                    .write(bytes, targets.len(), &targets)
+                    .write(bytes.clone(), targets.len(), &targets)
                     .await
                     .map_err(|cause| Call::Put.failed(&coded.object, cause))?;
             }
         }
-        self.read_whole(id, segment).await.map(drop)
+        self.read_whole(id, segment).await?;
+        if self.is_in_cells()
+            && let Some(backup) = self.whole_store().await?
+        {
+            backup.put(&id.to_string(), bytes).await?;
+        }
+        Ok(())
     }
 
     /// Verifies the checksum.
     pub(super) async fn read_whole(&self, id: SegmentId, segment: &Segment) -> Result<Bytes, Error> {
         let bytes = match &self.settings.store {
             Destination::External { store, .. } => store.get(&id.to_string()).await?,
-            Destination::Cells => self.rebuild(id, &segment.pieces).await?,
+            Destination::Cells => match self.rebuild(id, &segment.pieces).await {
+                Err(error) => self.or_from_backup(id, 0..segment.len as usize, error).await?,
+                Ok(bytes) => bytes,
+            },
         };
         let (hashed, expected) = (bytes.clone(), (segment.len as usize, segment.checksum));
         if run_blocking(move || (hashed.len(), xxh3_64(&hashed))).await == expected {
@@ -126,8 +163,10 @@ impl Enabled {
             Ok(segment) => segment.pieces.clone(),
             Err(_) => self.search_pieces(id).await,
         };
-        let whole = self.rebuild(id, &pieces).await?;
-        Ok(whole.slice(range.start.min(whole.len())..range.end.min(whole.len())))
+        match self.rebuild(id, &pieces).await {
+            Ok(whole) => Ok(whole.slice(range.start.min(whole.len())..range.end.min(whole.len()))),
+            Err(error) => self.or_from_backup(id, range, error).await,
+        }
     }
 
     /// Asks every replica. A restore can take a segment's row back to earlier holders, and the row's owner can be down.
@@ -163,8 +202,8 @@ impl Enabled {
 
     /// Fails if a holder that still exists does not respond.
     pub(super) async fn delete(&self, id: SegmentId, segment: &Segment) -> Result<(), Error> {
-        if let Destination::External { store, .. } = &self.settings.store {
-            return Ok(store.delete(&id.to_string()).await?);
+        if let Some(store) = self.whole_store().await? {
+            store.delete(&id.to_string()).await?;
         }
         join_all(segment.pieces.iter().map(|piece| self.delete_piece(id, piece))).await.into_iter().collect()
     }

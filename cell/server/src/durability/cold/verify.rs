@@ -11,10 +11,10 @@ use cell_types::cold::ColdTask;
 use futures_util::future::join_all;
 use tokio::time::Instant;
 
-use super::Error;
 use super::leader::{Leader, Source};
 use super::repair::{self, Health};
 use super::store::piece_name;
+use super::{Error, garbage};
 
 pub(super) async fn run(leader: &Leader) -> Infallible {
     loop {
@@ -33,7 +33,7 @@ pub(super) async fn run(leader: &Leader) -> Infallible {
 
 async fn verify_all(leader: &Leader, errors: &mut Vec<Error>) -> Result<(), Error> {
     let mut inventory = leader.inventory().await?;
-    inventory.retain(|(_, segment)| segment.usage.live.bytes > 0);
+    inventory.retain(|(_, segment)| segment.is_stored && segment.usage.live.bytes > 0);
     for (done, (id, segment)) in (1..).zip(&inventory) {
         let began = Instant::now();
         let outcome = if leader.cold.is_in_cells() {
@@ -41,6 +41,10 @@ async fn verify_all(leader: &Leader, errors: &mut Vec<Error>) -> Result<(), Erro
         } else {
             leader.cold.read_whole(*id, segment).await.map(drop)
         };
+        if outcome.as_ref().is_err_and(Error::is_damage) {
+            // The next walks save what can still be read.
+            garbage::count(leader, (id.home, segment.last), &[], &[*id]).await;
+        }
         match outcome {
             Err(error) if error.is_damage() || leader.cold.is_in_cells() => errors.push(error),
             outcome => outcome?,

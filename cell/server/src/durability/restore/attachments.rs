@@ -1,8 +1,6 @@
-//! The attachments of a restored state: their bytes, and who owns their store afterwards.
+//! The attachments of a restored state: their list and their bytes.
 
-use cell_backup::ClusterFile;
-use cell_backup::files::{Copies, CopyError, FileKey, Object, owner};
-use cell_backup::settings::Attachments;
+use cell_backup::files::{Copies, CopyError, FileKey, Object};
 use cell_core::State;
 use cell_raft::Replica;
 use cell_types::{ConversationId, FileId, KeyRange, Timestamp};
@@ -104,33 +102,6 @@ pub(super) async fn restore_files(reader: &Reader, file: &File, files: &Files) -
         tracing::error!(missing, "attachments could not be restored; `files check` lists them");
     }
     Ok(())
-}
-
-/// Decides who owns the file store of a cluster that is restored from the backup of `source`. It inherits a store that
-/// it shares with that cluster only if it `replaces` that cluster.
-pub(super) async fn assign_owner(
-    files: &Files,
-    source: &ClusterFile,
-    stored: Option<&Attachments>,
-    replaces: bool,
-) -> Result<(), Error> {
-    let (Some(cluster), records) = (files.lifecycle.cluster(), files.store.records()) else { return Ok(()) };
-    let is_shared = files.bucket.as_ref().is_some_and(|own| match stored {
-        Some(Attachments::Bucket(stored)) => own.has_same_name(stored),
-        Some(Attachments::Copied) => false,
-        None => true,
-    });
-    let is_ours = match owner::role(records, &cluster).await? {
-        owner::Role::Owner => return Ok(()),
-        _ if is_shared => replaces,
-        owner::Role::Guest(Some(owner)) => files.bucket.is_none() || owner.uid == source.uid,
-        owner::Role::Guest(None) | owner::Role::Undecided => files.bucket.is_none(),
-    };
-    match (is_ours, is_shared) {
-        (true, _) => Ok(cluster.take_over(records).await?),
-        (false, true) => Ok(owner::become_guest(records, &cluster).await?),
-        (false, false) => Ok(()),
-    }
 }
 
 impl Files {

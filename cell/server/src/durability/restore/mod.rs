@@ -12,6 +12,7 @@ mod notes;
 mod plan;
 mod replay;
 mod resync;
+mod sealed;
 mod service;
 mod source;
 #[cfg(test)]
@@ -21,6 +22,6 @@ pub(crate) use attachments::Uploads;
 pub use error::Error;
 pub use plan::{StoreContents, check_store};
 pub(crate) use replay::{File, load_chain, read_chain};
-
+pub(crate) use sealed::missing_segments;
 pub use service::Restorer;
 pub use source::{OpenSource, Source, SourceKind, Sources};

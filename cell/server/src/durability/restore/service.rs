@@ -3,7 +3,6 @@
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use cell_backup::ClusterFile;
 use cell_backup::settings::Attachments;
 use cell_backup::store::Call;
 use cell_core::{Command, Reply, State};
@@ -18,11 +17,12 @@ use super::notes::add_notes;
 use super::plan::{Plan, plan_member, plan_single};
 use super::replay::{File, replay};
 use super::source::{Reader, retry};
-use super::{Error, OpenSource, Source, SourceKind, Sources, StoreContents, attachments, check_store, resync};
+use super::{
+    Error, OpenSource, SourceKind, Sources, StoreContents, attachments, check_store, missing_segments, resync,
+};
 use crate::cluster::calls::records_all;
 use crate::common::application::Subscription;
 use crate::common::vital;
-use crate::durability::cold::Destination;
 use crate::durability::pieces::Pieces;
 
 /// A load fails when the store has been unreachable for this long.
@@ -156,14 +156,29 @@ impl Restorer {
         replay(&reader, &chain, file, &progress).await?;
         if matches!(source, LoadSource::OtherStore { .. }) {
             file.with(Loader::forget_signing_keys).await.map_err(Error::Volume)?;
-            retry(LOAD_RETRY_FOR, || self.inherit_stores(&reader, stored.as_ref())).await?;
+            // A folder of attachments is no other cluster's.
+            if let Some(folder) = self.sources.files.as_ref().filter(|files| files.bucket.is_none())
+                && let Some(own) = folder.lifecycle.cluster()
+            {
+                retry(LOAD_RETRY_FOR, || own.take_over(folder.store.records())).await?;
+            }
         }
         if let (Some(files), Some(Attachments::Copied)) = (&self.sources.files, &stored) {
             attachments::restore_files(&reader, file, files).await?;
         }
+        let (backup, cold) = (&*reader.source.store, self.sources.cold.as_deref());
+        let warning = if matches!(reader.source.kind, SourceKind::Cells) {
+            None
+        } else {
+            missing_segments(file, backup, cold).await?
+        };
         let staged = file.with(Loader::stage).await.map_err(Error::Volume)?;
-        let mut loaded =
-            Loaded { copies: staged.copies, highest_era: staged.highest_era.max(expected.highest_era), ..expected };
+        let mut loaded = Loaded {
+            copies: staged.copies,
+            highest_era: staged.highest_era.max(expected.highest_era),
+            warning,
+            ..expected
+        };
         add_notes(&reader, &mut loaded).await?;
         Ok(loaded)
     }
@@ -188,29 +203,6 @@ impl Restorer {
         }
     }
 
-    /// Runs only once the state is loaded, so that a wrong key or a damaged backup leaves the stores to their owner.
-    async fn inherit_stores(&self, source: &Reader, attachments: Option<&Attachments>) -> Result<(), Error> {
-        if let Some(files) = &self.sources.files {
-            let predecessor = ClusterFile::read(&*source.source.store).await?;
-            attachments::assign_owner(files, &predecessor, attachments, self.sources.takes_over).await?;
-        }
-        if let Some(Destination::External { store, cluster }) =
-            self.sources.cold.as_ref().filter(|_| self.sources.takes_over)
-        {
-            // The lost cluster may itself have been a copy, which must not delete the segments of its original.
-            match ClusterFile::read(&*source.source.store).await?.check(&**store).await {
-                Ok(()) => cluster.take_over(&**store).await?,
-                Err(cell_backup::cluster::Error::StoreInUse(_) | cell_backup::cluster::Error::NoBackup) => {}
-                Err(error) => return Err(error.into()),
-            }
-        }
-        let own = self.open(&self.sources.backup, Duration::ZERO).await?.filter(|_| self.sources.takes_over);
-        if let Some(Source { store, kind: SourceKind::Own(cluster), .. }) = own.map(|reader| reader.source) {
-            cluster.take_over(&*store).await?;
-        }
-        Ok(())
-    }
-
     /// Completes a state that does not come from a store with the store's notes and the other cells' knowledge.
     async fn complete(&self, source: LoadSource, mut loaded: Loaded, retry_for: Duration) -> Loaded {
         loaded.notes_error = self.add_own_notes(&mut loaded, retry_for).await.err().map(|error| error.to_string());
@@ -222,8 +214,16 @@ impl Restorer {
 
     async fn add_own_notes(&self, loaded: &mut Loaded, retry_for: Duration) -> Result<(), Error> {
         let Some(reader) = self.open(&self.sources.backup, retry_for).await? else { return Ok(()) };
-        reader.check_cluster().await?;
+        match reader.check_cluster().await {
+            // The erasures of the store's owner are not those of a guest or of a copy.
+            Err(Error::Cluster(cell_backup::cluster::Error::StoreInUse(_))) if self.is_guest_or_copy() => return Ok(()),
+            checked => checked?,
+        }
         add_notes(&reader, loaded).await
+    }
+
+    fn is_guest_or_copy(&self) -> bool {
+        self.sources.standing.is_guest() || self.replica.status().borrow().provenance == cell_raft::Provenance::Copy
     }
 
     async fn open(&self, open: &OpenSource, retry_for: Duration) -> Result<Option<Reader>, Error> {

@@ -39,15 +39,21 @@ pub type OpenSource = Arc<dyn Fn() -> Result<Option<Source>, String> + Send + Sy
 pub struct Sources {
     pub backup: OpenSource,
     pub other: OpenSource,
-    /// Both are the same store, which a restore takes from the cluster that it replaces.
-    pub takes_over: bool,
     pub files: Option<Files>,
-    pub cold: Option<crate::durability::cold::Destination>,
+    /// The folder or bucket of sealed history.
+    pub cold: Option<Arc<dyn Store>>,
+    pub standing: crate::common::standing::SharedStanding,
 }
 
 impl Default for Sources {
     fn default() -> Self {
-        Self { backup: Arc::new(|| Ok(None)), other: Arc::new(|| Ok(None)), takes_over: false, files: None, cold: None }
+        Self {
+            backup: Arc::new(|| Ok(None)),
+            other: Arc::new(|| Ok(None)),
+            files: None,
+            cold: None,
+            standing: <_>::default(),
+        }
     }
 }
 

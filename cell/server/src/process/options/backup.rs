@@ -7,9 +7,11 @@ use std::time::Duration;
 use anyhow::Context;
 use cell_backup::store::AccessKey;
 use cell_backup::{ClusterSettings, Location, Store};
+use cell_types::custody::Standing;
 use clap::{Args, value_parser};
 use tokio::sync::watch;
 
+use crate::common::standing::SharedStanding;
 use crate::durability::backup::{Destination, Settings, Stores};
 use crate::durability::restore::{OpenSource, Source, SourceKind};
 use crate::process::os::key_files::KeyFiles;
@@ -33,6 +35,12 @@ pub struct BackupOptions {
     /// backup-uid beside the peer token.
     #[arg(long, env = "CHATCELLS_BACKUP_UID_FILE", value_name = "FILE")]
     pub backup_uid_file: Option<PathBuf>,
+    /// For a restored or copied cluster: guest, or heir for a guest that takes over once the owner of the backup has stopped.
+    #[arg(long, env = "CHATCELLS_STANDING", value_name = "STANDING", default_value_t)]
+    pub standing: Standing,
+    /// For a copy of another cluster's volumes: a number that makes its uid differ from the original's in the stores.
+    #[arg(long, env = "CHATCELLS_COPY", value_name = "NUMBER", default_value_t = 0)]
+    pub copy: u64,
     /// Directory with S3 credentials in s3.json, or in files named AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Default:
     /// the environment.
     #[arg(long, env = "CHATCELLS_BACKUP_CREDENTIALS_DIR", value_name = "DIR")]
@@ -48,7 +56,7 @@ pub struct BackupOptions {
     /// With the store `cells`: seconds for which a piece may be missing before it is rebuilt.
     #[arg(long, env = "CHATCELLS_BACKUP_REPLACE_AFTER_S", value_name = "SECONDS", default_value_t = 10)]
     pub backup_replace_after_s: u32,
-    /// The backup store from which this cluster is restored. If it is also the backup store, the restore takes it over.
+    /// The backup store from which this cluster is restored.
     #[arg(long, env = "CHATCELLS_RESTORE_STORE", value_name = "STORE")]
     pub restore_store: Option<Location>,
     /// URL of an S3-compatible server for the restore store.
@@ -85,13 +93,14 @@ impl BackupOptions {
         let restore =
             self.restore_store.clone().map(|store| locate(store, &self.restore_endpoint, &self.restore_region));
         let restore = restore.transpose().context("invalid restore settings")?;
-        let takes_over = backup.as_ref().zip(restore.as_ref()).is_some_and(|(backup, restore)| backup.is_same(restore));
         let backup = backup.map(|location| self.settings(&location, key_files, uid, cluster)).transpose();
         let restore = restore.map(|location| self.restore_source(&location, key_files)).transpose();
+        let (restored_segments, restore) = restore.context("invalid restore settings")?.unzip();
         Ok(Stores {
             backup: backup.context("invalid backup settings")?,
-            restore: restore.context("invalid restore settings")?,
-            takes_over,
+            restore,
+            restored_segments,
+            standing: SharedStanding::new(self.standing),
             cold: None,
         })
     }
@@ -120,14 +129,18 @@ impl BackupOptions {
         })
     }
 
-    fn restore_source(&self, location: &Location, key_files: &KeyFiles) -> anyhow::Result<OpenSource> {
+    fn restore_source(
+        &self,
+        location: &Location,
+        key_files: &KeyFiles,
+    ) -> anyhow::Result<(Arc<dyn Store>, OpenSource)> {
         let store = open(location, self.restore_credentials_dir.as_deref(), key_files)?;
-        let key_file = self.restore_key_file.clone();
+        let (key_file, segments) = (self.restore_key_file.clone(), store.clone());
         let source = move || {
             let key = read_key(key_file.as_deref().context("the restore store has no key file")?)?;
             anyhow::Ok(Some(Source { store: store.clone(), key, kind: SourceKind::Other }))
         };
-        Ok(Arc::new(move || source().map_err(|error| format!("{error:#}"))))
+        Ok((segments, Arc::new(move || source().map_err(|error| format!("{error:#}")))))
     }
 }
 

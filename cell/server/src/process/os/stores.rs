@@ -62,13 +62,14 @@ pub(crate) fn follow_credentials(file: Option<&Path>, key_files: &KeyFiles) -> a
     Ok(credentials)
 }
 
-/// `None` while the file does not exist. The operator adds it to the Secret of a cluster that is running.
-pub(crate) fn follow_uid(file: &Path, key_files: &KeyFiles) -> watch::Receiver<Option<u128>> {
+/// `None` while the file does not exist. The operator adds it to the Secret of a cluster that is running. The result is the
+/// identity in the stores, which differs from the file by `copy`.
+pub(crate) fn follow_uid(file: &Path, copy: u64, key_files: &KeyFiles) -> watch::Receiver<Option<u128>> {
     let (sender, uid) = watch::channel(None);
     follow(file, "the cluster's uid", key_files, move |content| {
         let Some(content) = content else { return Ok(()) };
         let uid = u128::from_str_radix(String::from_utf8_lossy(content).trim(), 16);
-        sender.send_replace(Some(uid.context("expected 32 hexadecimal digits")?));
+        sender.send_replace(Some(uid.context("expected 32 hexadecimal digits")? ^ u128::from(copy)));
         Ok(())
     });
     uid

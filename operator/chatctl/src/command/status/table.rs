@@ -13,7 +13,7 @@ use operator_plan::{Condition, ConditionKind, Levels, Policy, capacity, levels};
 /// Whether to print a condition. Most are omitted while they are in their normal state.
 fn is_noteworthy(condition: &Condition, view: &View) -> bool {
     match condition.kind {
-        ConditionKind::Ready => true,
+        ConditionKind::Ready | ConditionKind::Owner | ConditionKind::Wiped => true,
         ConditionKind::BackedUp => view.desired.backup.is_some(),
         ConditionKind::BackendActive | ConditionKind::AttachmentsOwned | ConditionKind::ColdStorageHealthy => {
             !condition.holds

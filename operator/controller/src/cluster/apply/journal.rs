@@ -53,6 +53,7 @@ fn object_of(verb: &Verb) -> Option<String> {
         | Verb::ReplaceReplica { replica, .. }
         | Verb::ReleaseVolume { replica }
         | Verb::Bootstrap { replica, .. }
+        | Verb::Promote { replica }
         | Verb::Load { replica, .. } => Some(replica.to_string()),
         Verb::ConfirmBootstrap { cell }
         | Verb::ConfirmDecommission { cell }

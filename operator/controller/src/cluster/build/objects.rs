@@ -17,6 +17,7 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use operator_plan::Recovery;
+use operator_plan::custody::Custody;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -38,6 +39,7 @@ pub(crate) struct CellSet {
     /// How many replicas know each other.
     pub(crate) peers: u32,
     pub(crate) recovery: Option<Recovery>,
+    pub(crate) custody: Custody,
 }
 
 /// A replica's address for its peers. The pods' DNS search path completes the short name.

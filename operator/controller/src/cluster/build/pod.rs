@@ -222,7 +222,12 @@ fn environment(spec: &ValidatedSpec, role: Role<'_>) -> Vec<EnvVar> {
     let setting =
         |(name, value): (&str, &str)| EnvVar { name: name.into(), value: Some(value.into()), value_from: None };
     variables.extend(spec.desired.environment.variables().map(setting));
-    if let Role::Replica(_) = role {
+    if let Role::Replica(set) = role {
+        variables.extend(set.custody.variables().map(|(name, value)| EnvVar {
+            name: name.into(),
+            value: Some(value),
+            value_from: None,
+        }));
         let of_stores = stores::variables(&spec.desired, spec.replace_after);
         variables.extend(of_stores.iter().chain(&backend::variables(spec)).map(|(name, value)| setting((name, value))));
     }

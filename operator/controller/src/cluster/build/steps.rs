@@ -133,9 +133,10 @@ pub(crate) fn translate(
     // The peer count does not drop with each leaving replica, because every change restarts all of them.
     let peers = |pods: u32| [1, 3, 5].into_iter().find(|size| *size >= pods.max(wanted)).unwrap_or(pods);
     let recovery = |cell: &CellName| steps.cluster_state.recoveries.get(cell).cloned();
+    let custody = operator_plan::custody::Custody::of(steps.cluster_state.restore.as_ref());
     let sets: Vec<CellSet> = pods
         .into_iter()
-        .map(|(cell, pods)| CellSet { peers: peers(pods), recovery: recovery(&cell), cell, pods })
+        .map(|(cell, pods)| CellSet { peers: peers(pods), recovery: recovery(&cell), custody, cell, pods })
         .collect();
     if !hibernation.is_stopped() {
         steps.cluster_state.seeds = seeds(names, &sets);

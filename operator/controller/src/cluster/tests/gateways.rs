@@ -9,7 +9,7 @@ use crate::cluster::build::pod::{gateway_template, template};
 use crate::cluster::validate::validate_spec;
 
 fn set() -> CellSet {
-    CellSet { cell: "c0".parse().unwrap(), pods: 3, peers: 3, recovery: None }
+    CellSet { cell: "c0".parse().unwrap(), pods: 3, peers: 3, recovery: None, custody: <_>::default() }
 }
 
 fn names(list: &Value) -> Vec<&str> {

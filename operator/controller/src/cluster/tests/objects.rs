@@ -45,7 +45,7 @@ fn fixture(text: &str) -> Fixture {
     let map: ConfigMap = serde_json::from_value(expected["record"].clone()).unwrap();
     let cluster_state = ClusterState::read(Some(&map)).unwrap();
     let (pods, recovery) = (spec.desired.replicas.get(), cluster_state.recoveries.values().next().cloned());
-    let set = CellSet { cell: "c0".parse().unwrap(), pods, peers: pods, recovery };
+    let set = CellSet { cell: "c0".parse().unwrap(), pods, peers: pods, recovery, custody: <_>::default() };
     Fixture { expected, spec, cluster_state, set }
 }
 
@@ -81,7 +81,7 @@ fn a_replica_gets_only_flags_that_the_first_release_knows() {
 #[test]
 fn cpu_is_limited_only_if_the_spec_says_so() {
     let limits = |resources: Value| {
-        let set = CellSet { cell: "c0".parse().unwrap(), pods: 1, peers: 1, recovery: None };
+        let set = CellSet { cell: "c0".parse().unwrap(), pods: 1, peers: 1, recovery: None, custody: <_>::default() };
         let stateful = of_cell(&validated(&json!({ "resources": resources })), &set).pop().unwrap();
         stateful["spec"]["template"]["spec"]["containers"][0]["resources"]["limits"].clone()
     };
@@ -104,7 +104,10 @@ fn clients_from_outside_keep_their_addresses_where_those_are_limited() {
 }
 
 fn objects_for(spec: &Value) -> Vec<Value> {
-    let (spec, set) = (validated(spec), CellSet { cell: "c0".parse().unwrap(), pods: 1, peers: 1, recovery: None });
+    let (spec, set) = (
+        validated(spec),
+        CellSet { cell: "c0".parse().unwrap(), pods: 1, peers: 1, recovery: None, custody: <_>::default() },
+    );
     [of_cluster(&spec), of_cell(&spec, &set)].concat()
 }
 

@@ -15,7 +15,7 @@ fn validated(spec: &Value) -> Result<ValidatedSpec, Error> {
 }
 
 fn template(spec: &Value) -> Value {
-    let set = CellSet { cell: "c7".parse().unwrap(), pods: 3, peers: 3, recovery: None };
+    let set = CellSet { cell: "c7".parse().unwrap(), pods: 3, peers: 3, recovery: None, custody: <_>::default() };
     to_json(&pod::template(&validated(spec).unwrap(), &set))
 }
 

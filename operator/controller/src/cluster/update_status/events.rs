@@ -127,7 +127,9 @@ fn is_hibernation(condition: &Condition) -> bool {
 fn is_bad(condition: &Condition) -> bool {
     let Condition { type_, status, reason, .. } = condition;
     let is_bad = match type_.as_str() {
-        "Available" | "BackendActive" | "AttachmentsOwned" | "ColdStorageHealthy" => status == "False",
+        "Available" | "BackendActive" | "AttachmentsOwned" | "ColdStorageHealthy" | "Owner" | "Wiped" => {
+            status == "False"
+        }
         "Degraded" | "Blocked" | "Fragile" | "TokenWarning" | "StorageLow" => status == "True",
         "BackedUp" => status == "False" && reason != Reason::Off.as_str(),
         "MutualTls" => status == "False" && reason != Reason::TlsSwitching.as_str(),

@@ -181,6 +181,8 @@ fn warnings(health: &Health) -> impl Iterator<Item = Finding> {
         ConditionKind::BackedUp => Some(Finding::from_planner("BackedUp", condition)),
         ConditionKind::BackendActive => Some(Finding::from_planner("BackendActive", condition)),
         ConditionKind::ColdStorageHealthy => Some(Finding::from_planner("ColdStorageHealthy", condition)),
+        ConditionKind::Owner => Some(Finding::from_planner("Owner", condition)),
+        ConditionKind::Wiped => Some(Finding::from_planner("Wiped", condition)),
         ConditionKind::AttachmentsOwned => Some(Finding::from_planner("AttachmentsOwned", condition)),
         _ => None,
     })

@@ -160,7 +160,7 @@ mod tests {
     use crate::cluster::build::pod::{gateway_template, template};
 
     fn pod(spec: &Value) -> Value {
-        let set = CellSet { cell: "c0".parse().unwrap(), pods: 3, peers: 3, recovery: None };
+        let set = CellSet { cell: "c0".parse().unwrap(), pods: 3, peers: 3, recovery: None, custody: <_>::default() };
         to_json(&template(&validated(spec), &set))["spec"].take()
     }
 

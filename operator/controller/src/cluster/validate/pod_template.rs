@@ -59,7 +59,7 @@ fn keep_files_accessible(pod: &mut PodSpec, overlay: &Overlay, our_volumes: usiz
 /// The templates of a cluster's cells differ only in values, so one cell stands for all.
 pub(crate) fn check(spec: &ValidatedSpec) -> Result<(), Error> {
     let cell = "c0".parse().expect("c0 is a cell name");
-    let ours = pod::base_template(spec, &CellSet { cell, pods: 1, peers: 1, recovery: None });
+    let ours = pod::base_template(spec, &CellSet { cell, pods: 1, peers: 1, recovery: None, custody: <_>::default() });
     let merged = spec.pods.template.over(ours.clone());
     check_metadata(&ours.metadata.unwrap_or_default(), &merged.metadata.unwrap_or_default())?;
     let (ours, merged) = (ours.spec.unwrap_or_default(), merged.spec.unwrap_or_default());

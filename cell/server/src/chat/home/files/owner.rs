@@ -40,6 +40,7 @@ impl Home {
                 sleep(TICK).await;
                 continue;
             }
+            let was_guest = files.lifecycle.standing.is_guest();
             let pass = async {
                 self.require_owner(&files).await?;
                 if files.bucket.is_some() && Instant::now() >= trash_due_at {
@@ -50,6 +51,7 @@ impl Home {
                 Ok(())
             };
             let pause = match pass.await {
+                Err(Error::Foreign(_)) if was_guest => RETRY_PAUSE,
                 Ok(()) | Err(Error::Foreign(_)) => CHECK_PERIOD,
                 Err(error @ Error::Cell(_)) => {
                     tracing::debug!(%error, "failed to check the attachment store; will retry");
@@ -97,6 +99,9 @@ impl Home {
             return Ok(role);
         }
         let sample = files.store.list(None, SAMPLE_LEN).await?;
+        if files.lifecycle.standing.is_guest() && !sample.is_empty() {
+            return Ok(Role::Guest(None));
+        }
         if 2 * self.orphans(&sample).await?.len() > sample.len() {
             owner::become_guest(records, &cluster).await?;
             return Ok(Role::Guest(None));

@@ -3,7 +3,8 @@
 use cell_core::INLINE_MEMBERS_MAX;
 use cell_gateway::home::HomeCommand;
 use cell_protocol::Command;
-use cell_types::{ConversationId, ConversationKind, UserId};
+use cell_protocol::limits::BODY_LEN_MAX;
+use cell_types::{ConversationId, ConversationKind, Cseq, UserId};
 
 use crate::chat::home::fair_queue::Cost;
 use crate::chat::home::service::Home;
@@ -50,9 +51,9 @@ impl Home {
                 members(users, mailboxes().map_or(LARGE_GROUP_COPIES, |size| size.saturating_sub(users.len() / 2)))
             }
             Command::ReadAll { .. } => event(Some(INLINE_MEMBERS_MAX), 0),
+            Command::Report { conversation: Ok(id), cseq, .. } => event(Some(2), self.evidence_len(*id, *cseq)),
             // No other member gets an event.
             Command::Clear { .. }
-            | Command::Report { .. }
             | Command::Upload { .. }
             | Command::Read { .. }
             | Command::Release { .. }
@@ -60,6 +61,11 @@ impl Home {
             | Command::Arrange { .. } => event(Some(2), 0),
             _ => event(mailboxes(), 0),
         })
+    }
+
+    /// The bytes that a report of this message stores.
+    pub(super) fn evidence_len(&self, id: ConversationId, cseq: Cseq) -> usize {
+        self.replica.query(|state| state.evidence_len(id, cseq, BODY_LEN_MAX)).unwrap_or(0)
     }
 
     /// How many mailboxes get a user's event. `None` in a large group.

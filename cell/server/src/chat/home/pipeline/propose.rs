@@ -18,7 +18,7 @@ use cell_types::{Body, ConversationKind, MemberChange, UserId};
 use super::cost::adds_data;
 use super::{Caller, PAGE_BYTES_MAX, Respond, STOPPED};
 use crate::chat::home::files::Upload;
-use crate::chat::home::pacing::Cost;
+use crate::chat::home::pacing::{Cost, Pacing};
 use crate::chat::home::refusal::{disk_full, rejected, unavailable};
 use crate::chat::home::service::Home;
 use crate::chat::home::update_buffer::DeviceUpdate;
@@ -30,6 +30,7 @@ pub(super) enum Change {
     Identified(Identified),
     Post(Post),
     Edit(Amend),
+    Report(Report, Option<String>),
     MakeGroup(MakeGroup),
     Members(ChangeMembers),
     Upload(Upload),
@@ -75,6 +76,7 @@ impl Home {
             Change::Identified(write) => self.write_whole(write.into(), respond),
             Change::Post(post) => self.post(post, verdict, respond),
             Change::Edit(edit) => self.edit(edit, verdict, respond),
+            Change::Report(report, comment) => self.report(report, comment, respond),
             Change::MakeGroup(make) => self.make_group_with(make, verdict, respond),
             Change::Members(first) => self.change_members(first, verdict, respond),
             Change::Upload(upload) => self.reserve_for_client(user, upload, respond),
@@ -107,9 +109,20 @@ impl Home {
         self.write_paced(command, cost, respond);
     }
 
+    /// A report stores a copy of the message.
+    fn report(self: &Arc<Self>, report: Report, comment: Option<String>, respond: Respond) {
+        let len = self.evidence_len(report.conversation, report.cseq) + comment.as_ref().map_or(0, String::len);
+        let cost = Pacing::cost_of_bytes(report.by.key(), len as u64);
+        let command = match comment {
+            Some(comment) => Write::Conversation(Box::new(record::ConversationCommand::Commented(report, comment))),
+            None => report.into(),
+        };
+        self.write_paced(command, Some(cost), respond);
+    }
+
     /// Submits a command to the log at once.
     pub(in crate::chat::home) fn write(
-        &self,
+        self: &Arc<Self>,
         command: Write,
         respond: impl FnOnce(Result<Answer, Failure>) + Send + 'static,
     ) {
@@ -117,14 +130,19 @@ impl Home {
     }
 
     /// Repeats a command that needs sealed blocks once they are thawed. Gateways wait for a change before they send the next one.
-    fn submit_thawing(&self, command: Write, respond: impl FnOnce(Result<Reply, Failure>) + Send + 'static) {
+    fn submit_thawing(self: &Arc<Self>, command: Write, respond: impl FnOnce(Result<Reply, Failure>) + Send + 'static) {
         let (commit, again) =
-            (self.meters.start_commit(), self.cold.is_enabled().then(|| (self.cold.clone(), command.clone())));
+            (self.meters.start_commit(), self.cold.is_enabled().then(|| (self.clone(), command.clone())));
         self.replica.submit(command, move |outcome| {
             commit.finish();
             match (outcome, again) {
-                (Ok(Reply::Sealed(span)), Some((cold, command))) => {
-                    spawn(async move { respond(cold.repeat_thawed(command, span).await.map_err(Failure::from)) });
+                (Ok(Reply::Sealed(span)), Some((home, command))) => {
+                    spawn(async move {
+                        let charge = |user: &UserId, bytes| {
+                            home.pacing.take(Pacing::cost_of_bytes(user.key(), bytes), home.replica.time())
+                        };
+                        respond(home.cold.repeat_thawed(command, span, &charge).await.map_err(Failure::from));
+                    });
                 }
                 (Ok(Reply::Sealed(_)), None) => respond(Err(crate::durability::cold::Error::Off.into())),
                 (outcome, _) => respond(outcome.map_err(|error| unavailable(&error))),
@@ -254,11 +272,7 @@ pub(super) fn change(caller: &Caller, command: Command) -> Result<Change, Failur
         }
         Command::Clear { conversation, upto } => plain(Write::Clear(Clear { by, conversation: conversation?, upto })),
         Command::Report { conversation, cseq, reason, comment } => {
-            let report = Report { by, conversation: conversation?, cseq, reason };
-            plain(match comment {
-                Some(comment) => Write::Conversation(Box::new(record::ConversationCommand::Commented(report, comment))),
-                None => report.into(),
-            })
+            Change::Report(Report { by, conversation: conversation?, cseq, reason }, comment)
         }
         Command::Join { mid, conversation } => {
             identified(mid, record::Write::Join(record::Join { user: by, conversation: conversation? }))

@@ -302,7 +302,7 @@ fn screened(job: &Job) -> Option<Screened> {
             let (uploader, by) = (job.caller.user.clone(), Requester::Client { may_start_direct: true });
             Some(Screened::Upload(ReserveFile { uploader, to, request, name, size, by }))
         }
-        Change::Members(_) | Change::Plain(_) | Change::Identified(_) => None,
+        Change::Members(_) | Change::Report(..) | Change::Plain(_) | Change::Identified(_) => None,
     }
 }
 

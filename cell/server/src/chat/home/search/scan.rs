@@ -11,13 +11,15 @@ use cell_core::view::ReplyCounts;
 use cell_core::{Error, State};
 use cell_protocol::{Failure, SearchFilter};
 use cell_raft::runtime::run_blocking;
-use cell_types::{ConversationId, Cseq, UserId};
+use cell_types::{ConversationId, Cseq, Level, UserId};
+use tokio::time::Instant;
 
 use crate::chat::home::backend::refusal;
 use crate::chat::home::pipeline::STOPPED;
 use crate::chat::home::pipeline::cost::READ;
 use crate::chat::home::refusal::unavailable;
 use crate::chat::home::service::Home;
+use crate::durability::cold;
 
 /// The work limit of one request, in short messages: some tens of milliseconds.
 pub(super) const WORK_MAX: u32 = 32_768;
@@ -40,7 +42,13 @@ impl Home {
         match step {
             SearchStep::Messages { user, filter, newest, count, bytes, work } => {
                 let (room, work) = (PageLimits { count, bytes }, work.min(WORK_MAX));
-                Ok(Json::pack(&self.find(id, Query { reader: Some(user), filter, newest, room, work }).await?))
+                let (matches, replies) =
+                    self.find(id, Query { reader: Some(user), filter, newest, room, work }).await?;
+                Ok(if matches.is_incomplete {
+                    Json::pack(&(matches, replies, true))
+                } else {
+                    Json::pack(&(matches, replies))
+                })
             }
             // This step is not scheduled: each cell queries a message once, so the work is proportional to that of the
             // sends.
@@ -59,6 +67,7 @@ impl Home {
         let (re, matcher) = (filter.re, Matcher::of_terms(filter.terms()).replying_to(filter.re));
         let matcher = Arc::new(matcher.sent_by(filter.from).mentioning(filter.mentions));
         let (mut matches, mut fetched) = (ScanResult { next: Some(newest), ..ScanResult::default() }, VecDeque::new());
+        let (deadline, mut failure) = (Instant::now() + cold::REQUEST_MAX, None);
         while let Some(newest) = matches.next {
             let span = Span { newest, after: Cseq::ZERO, work: work.saturating_sub(matches.work) };
             let open = |state: &State| match re {
@@ -74,7 +83,12 @@ impl Home {
             let Some(need) = need else { break };
             // The next scan needs at most the postings and the frames of the last two fetches.
             fetched.truncate(1);
-            fetched.push_front(self.cold.fetch(need).await?);
+            let (loaded, error) = self.cold.fetch_or_mark(deadline, need).await;
+            fetched.push_front(loaded);
+            failure = error.or(failure);
+        }
+        if matches.is_incomplete && self.replica.level() < Level::UNREADABLE_HISTORY {
+            return Err(failure.unwrap_or(cold::Error::Timeout).into());
         }
         turn.end(matches.bytes as usize);
         let replies = self.replica.query(|state| state.reply_counts(id, &matches.messages));
