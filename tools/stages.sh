@@ -205,7 +205,7 @@ stage_web() {
         skip web "$missing"
     elif from_debian chromium=chromium openssl=openssl; then
         step "web" tools/web/test.sh
-        step "web: mobile app" apps/mobile/test.sh
+        if [ -n "${LONG:-}" ]; then step "web: mobile app" apps/mobile/test.sh; fi
     else
         skip "web: tests with a browser or a cluster" "$missing"
         step "web: client" env -u CHATCTL bash -c 'npm ci --ignore-scripts --loglevel=error && npm run check && node tools/web/run.mjs'

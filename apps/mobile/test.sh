@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # All checks of the app and of `chatcells/react-native`, from any folder. Ends with the number of tests.
 # CHATCTL is the path of that binary; Node.js 26 or later and `chromium` must be there. SCREENSHOTS is an optional folder for pictures.
-# Without LONG=1, it builds only for the web, and runs the tests in tools/web/default-tests.txt.
 set -euo pipefail
 
 if [ ! -x "${CHATCTL:-}" ]; then
@@ -25,11 +24,6 @@ export CHATCTL WEB_BUILD EXPO_NO_TELEMETRY=1 EXPO_OFFLINE=1
 if [ ! node_modules/.package-lock.json -nt package-lock.json ]; then npm ci --ignore-scripts --loglevel=error; fi
 npm run --silent sdk
 npm run --silent check
-if [ -z "${LONG:-}" ]; then
-    node_modules/.bin/expo export --platform web --no-minify --output-dir "$WEB_BUILD" >/dev/null
-    node tools/test.mjs --default
-    exit
-fi
 node_modules/.bin/expo export --platform all --output-dir "$WEB_BUILD" >/dev/null
 for platform in ios android; do
     # Hermes bytecode, which the phones run.

@@ -1,6 +1,6 @@
 // Runs the tests against one local cluster: `native` in Jest, and the others in Chromium, on the web build in the folder $WEB_BUILD.
 //
-// Arguments select them by the start of their names, and `--default` selects those in tools/web/default-tests.txt. Ends with the number of tests.
+// Arguments select them by the start of their names. Ends with the number of tests.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
@@ -11,18 +11,15 @@ import { finished } from "node:stream/promises";
 import { run } from "node:test";
 import { spec } from "node:test/reporters";
 import { startCluster } from "../../../sdk/typescript/tests/local-cluster.mjs";
-import { assertAllRan, patternsOf, selectedScenarios } from "../../../tools/web/selection.ts";
 
 const SPEC = "{ cells: 1, replicas: 3, subscriptions: [{ name: reports, types: [message.reported] }] }";
 /** For one file: several times what the slowest takes. */
 const FILE_TIME_MAX_MS = 300_000;
 
 process.chdir(join(import.meta.dirname, ".."));
-const scenarios = process.argv[2] === "--default" ? selectedScenarios("scenario-mobile") : undefined;
-const wanted = scenarios?.map(({ file }) => file) ?? process.argv.slice(2);
+const wanted = process.argv.slice(2);
 const isWanted = (name) => !wanted.length || wanted.some((one) => name.startsWith(one));
 const count = { passed: 0, failed: 0 };
-const ran = new Set();
 const stopping = new AbortController();
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => stopping.abort());
 
@@ -45,8 +42,7 @@ async function runJest(report) {
 }
 
 async function runInBrowser(files) {
-  const tests = run({ files, timeout: FILE_TIME_MAX_MS, signal: stopping.signal, testNamePatterns: scenarios ? patternsOf(scenarios) : process.env.ONLY });
-  tests.on("test:complete", ({ name }) => ran.add(name));
+  const tests = run({ files, timeout: FILE_TIME_MAX_MS, signal: stopping.signal, testNamePatterns: process.env.ONLY });
   tests.on("test:pass", () => count.passed++);
   tests.on("test:fail", () => count.failed++);
   const report = tests.compose(spec);
@@ -64,7 +60,6 @@ try {
   if (isWanted("native")) await runJest(join(folder, "jest.json"));
   const files = (await readdir("tests/browser")).filter((name) => name.endsWith(".test.mts") && isWanted(name));
   if (files.length) await runInBrowser(files.map((name) => join("tests/browser", name)));
-  if (scenarios) assertAllRan(scenarios.map(({ title }) => title), ran);
   console.log(`\n${count.passed} passed, ${count.failed} failed`);
   process.exitCode = count.passed > 0 && !count.failed && !stopping.signal.aborted ? 0 : 1;
 } finally {

@@ -47,8 +47,9 @@ impl ApiCluster {
             spec["balance"] = "manual".into();
         }
         let cells = spec["cells"].as_u64();
-        // A backup has the key of the original cluster.
-        let key_name = if spec["restore"].is_null() { "test" } else { "restored" };
+        // A backup has the keys of the earlier clusters.
+        let restored = format!("restored-{}", std::time::UNIX_EPOCH.elapsed()?.as_millis());
+        let key_name = if spec["restore"].is_null() { "test" } else { &restored };
         let metadata = json!({"name": "local"});
         let document =
             json!({"apiVersion": "chatcells.dev/v1alpha1", "kind": "ChatCluster", "metadata": metadata, "spec": spec});

@@ -169,11 +169,17 @@ async fn the_backup_of_0_3_0_is_verified_and_restored_with_its_settings_and_atta
 /// Verifies the backup of an unpacked archive, and returns a new data directory that will be restored from it.
 async fn prepare_restore(folder: &Path) -> anyhow::Result<PathBuf> {
     let (root, data) = (folder.display(), folder.join("restored"));
-    for words in [&["backup", "verify"][..], &["restore"]] {
+    let command = |words: &[&str]| {
         let mut command = Chatctl::find()?.command(&data, words);
         command.args([format!("--store=file://{root}/backup"), format!("--key-file={root}/backup.key")]);
-        expect_exit(command, 0).await?;
-    }
+        anyhow::Ok(command)
+    };
+    // The stored settings name the cold store's original path, where the verification cannot find it.
+    let has_cold_store = folder.join("cold").exists();
+    let verified = expect_exit(command(&["backup", "verify"])?, has_cold_store.into()).await?;
+    let mut problems = verified.lines().filter(|line| line.starts_with("  c"));
+    assert!(!has_cold_store || problems.all(|line| line.contains("segments of sealed history")), "{verified}");
+    expect_exit(command(&["restore"])?, 0).await?;
     Ok(data)
 }
 

@@ -113,7 +113,6 @@ async fn a_lost_region_is_replaced_stops_when_it_returns_and_is_restored_again()
     first.cluster.forget();
 
     let written = reads(&second.api, &conversations).await?;
-    second.cluster.run("keys revoke restored").await?;
     second.finish().await?;
     replicate(&west, &east)?;
     let mut third = ApiCluster::start(restored(&east), single()).await?;
