@@ -26,8 +26,8 @@ fn is_owner(status: &Status) -> Option<()> {
 async fn assert_stopped(cluster: &mut LocalCluster, api: &Api) -> anyhow::Result<()> {
     cluster.wait_reason("Replaced").await?;
     assert!(!cluster.status().await?.is_true("Ready"));
-    assert!(say(api, "too late").await.is_err());
-    assert!(api.get("/v1/users/alice/conversations").await.and_then(|response| response.ok()).is_err());
+    let (sent, listed) = tokio::join!(say(api, "too late"), api.get("/v1/users/alice/conversations"));
+    assert!(sent.is_err() && listed.and_then(|response| response.ok()).is_err());
     Ok(())
 }
 
