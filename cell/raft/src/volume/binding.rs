@@ -55,7 +55,7 @@ impl Binding {
     }
 }
 
-/// Without the inode numbers, which some file systems assign anew at each mount.
+/// Without the inode numbers, which some file systems reassign at each mount.
 fn creation_times(files: &FileIdentity) -> impl Iterator<Item = &str> {
     files.created.split(' ').map(|file| file.rsplit_once('@').map_or(file, |(_, time)| time))
 }

@@ -215,7 +215,8 @@ impl Walk<'_> {
             };
             match finish.await {
                 Err(error) if error.is_damage() => self.errors.push(error),
-                finished => self.has_changed = finished.map(|_| true)?,
+                Err(error) => return Err(error),
+                Ok(_) => self.has_changed = true,
             }
         }
         Ok(())
