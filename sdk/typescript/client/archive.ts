@@ -69,7 +69,7 @@ export class Archive {
   /** Conversations of which something must be fetched or told. */
   readonly due = new Set<string>();
   /** Conversations whose read watermark the server does not have yet. */
-  readonly untold = new Set<string>();
+  readonly unreportedReads = new Set<string>();
   /** Conversations whose summary must be fetched again. */
   readonly stale = new Set<string>();
   /** When the next message ends by itself: Unix milliseconds. */
@@ -276,7 +276,7 @@ export class Archive {
     this.#lists.delete(id);
     this.notices.set(id, []);
     this.#convs.delete(id);
-    for (const index of [this.due, this.untold, this.stale, this.#ranks, this.#ends]) index.delete(id);
+    for (const index of [this.due, this.unreportedReads, this.stale, this.#ranks, this.#ends]) index.delete(id);
     this.#named.delete(nameOf(conv));
     this.#effects.write(`c/${id}`, undefined);
     this.#mark(conv);
@@ -336,8 +336,8 @@ export class Archive {
     this.#named.set(nameOf(conv), conv.id);
     if (conv.behind || conv.read > conv.told) this.due.add(conv.id);
     else this.due.delete(conv.id);
-    if (conv.read > conv.told) this.untold.add(conv.id);
-    else this.untold.delete(conv.id);
+    if (conv.read > conv.told) this.unreportedReads.add(conv.id);
+    else this.unreportedReads.delete(conv.id);
     if (conv.stale) this.stale.add(conv.id);
     else this.stale.delete(conv.id);
     this.watch(conv.id, { exp: conv.counted?.until });

@@ -36,10 +36,10 @@ export class Calls {
     return this.#calls.filter((call) => call.isDown).length;
   }
 
-  /** `done` gets an answer or an error. An errand of the client itself has no time-out, and always finds room. */
-  add(command: Command, done: Call["done"], isErrand = false): void {
-    if (!isErrand && this.#calls.length >= CALLS_MAX + this.down) return done(undefined, new Error("too many pending commands"));
-    const until = isErrand ? Infinity : this.#clock.now() + CALL_TIME_MAX_MS;
+  /** `done` gets an answer or an error. A command of the client itself (`isInternal`) has no time-out, and always finds room. */
+  add(command: Command, done: Call["done"], isInternal = false): void {
+    if (!isInternal && this.#calls.length >= CALLS_MAX + this.down) return done(undefined, new Error("too many pending commands"));
+    const until = isInternal ? Infinity : this.#clock.now() + CALL_TIME_MAX_MS;
     this.#calls.push({ command, done, until, due: 0, tries: 0, isAsked: false });
   }
 
@@ -73,12 +73,12 @@ export class Calls {
   }
 
   /** The client's own are forgotten without a word: nothing was decided about what they were for. */
-  dropErrands(): void {
+  dropInternal(): void {
     this.#calls = this.#calls.filter((call) => call.until < Infinity);
   }
 
   stop(why: string): void {
-    this.dropErrands();
+    this.dropInternal();
     for (const call of this.#calls) this.#end(call, undefined, new Error(why));
   }
 

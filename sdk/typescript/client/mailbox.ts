@@ -253,7 +253,7 @@ export class Mailbox {
     else if (event.k === "clear") pins.remove(event.conv, (cseq) => cseq <= event.upto);
     // A large group announces a pin only with `head`.
     else if (event.k === "head") pins.invalidate(event.conv);
-    else if (event.k === "member" && event.user === user && isDeparture(event.op)) pins.forget(event.conv);
+    else if (event.k === "member" && event.user === user && endsMembership(event.op)) pins.forget(event.conv);
   }
 
   #clear(conv: Kept, upto: number): void {
@@ -401,7 +401,7 @@ export class Mailbox {
   #member(conv: Kept, event: Extract<Event, { k: "member" }>): void {
     const { user, op, role } = event;
     const isOwn = user === this.#archive.user;
-    if (isOwn && isDeparture(op)) {
+    if (isOwn && endsMembership(op)) {
       this.#outbox.settle(conv.id);
       this.#archive.remove(conv.id);
       return this.#archive.setMembers(conv.id, undefined);
@@ -412,7 +412,7 @@ export class Mailbox {
       this.#outbox.resume(conv.id);
     }
     // The summary that is here may include this change already, so the count cannot follow from it.
-    if (!isOwn && (op === "add" || isDeparture(op))) this.#archive.invalidate(conv.id);
+    if (!isOwn && (op === "add" || endsMembership(op))) this.#archive.invalidate(conv.id);
   }
 
   #notice(conv: Kept, event: Change): void {
@@ -420,6 +420,6 @@ export class Mailbox {
   }
 }
 
-function isDeparture(op: string): boolean {
+function endsMembership(op: string): boolean {
   return op === "remove" || op === "leave";
 }

@@ -36,7 +36,7 @@ export interface Receipt {
 export type Outcome = Receipt | { readonly conv: string | undefined } | Error;
 
 /** A write that goes out now, with the unanswered message before it. */
-export interface Departure {
+export interface Outgoing {
   readonly entry: Entry;
   readonly after: string | undefined;
   /** `retry`: the server may have applied it before. */
@@ -285,8 +285,8 @@ export class Outbox {
   }
 
   /** What goes out now: at most `room`. `isReady` can keep a change back, and with it the rest of its queue. */
-  next(now: number, room: number, isReady: (change: ChangeEntry) => boolean): Departure[] {
-    const batch: Departure[] = [];
+  next(now: number, room: number, isReady: (change: ChangeEntry) => boolean): Outgoing[] {
+    const batch: Outgoing[] = [];
     const before = new Map<string, { mid: string; goes: boolean }>();
     // Lost messages go first.
     const blocked = new Set(this.copies.suspects().flatMap(({ conv, to }) => [conv, to]));

@@ -2,7 +2,7 @@
 import { type Command, isDisabled, refusal } from "./calls.ts";
 import type { Answer, Failure } from "./frames.ts";
 import type { Link } from "./link.ts";
-import type { Departure } from "./outbox.ts";
+import type { Outgoing } from "./outbox.ts";
 import type { Parts } from "./parts.ts";
 import type { Session } from "./session.ts";
 import { type ChangeEntry, filesOf, isMessage, type MessageEntry, needsUpload, wireBody } from "./writes.ts";
@@ -26,7 +26,7 @@ export function sendWrites(parts: Parts, session: Session, link: Link): void {
 /** A change needs the ID of its conversation. That comes with the event of the first message, or with a later page of the list. */
 function isAddressable({ archive, outbox }: Parts, { mailbox }: Session, { to, command: { conv, marked } }: ChangeEntry): boolean {
   // An earlier `read` that arrived later would clear the mark.
-  if (marked && archive.untold.has(archive.resolve(to))) return false;
+  if (marked && archive.unreportedReads.has(archive.resolve(to))) return false;
   if (typeof conv !== "string" || !archive.resolve(conv).startsWith("user:")) return true;
   if (outbox.messages().some((message) => message.to === to && message.cseq)) return false;
   return !mailbox.wantMore();
@@ -46,7 +46,7 @@ function messageAnswered({ archive, outbox }: Parts, mid: string, answer: Answer
   else outbox.accepted(mid, { conv, cseq, ts });
 }
 
-function sendChange(parts: Parts, session: Session, link: Link, entry: ChangeEntry, attempt: Departure["attempt"]): void {
+function sendChange(parts: Parts, session: Session, link: Link, entry: ChangeEntry, attempt: Outgoing["attempt"]): void {
   const { archive, outbox } = parts;
   const conv = typeof entry.command["conv"] === "string" ? archive.resolve(entry.command["conv"]) : undefined;
   const command = { ...entry.command, conv, mid: entry.mid };

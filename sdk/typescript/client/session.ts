@@ -6,13 +6,13 @@
  */
 import { Calls, type Command } from "./calls.ts";
 import { type Access, Dialer } from "./dialer.ts";
-import { Errands } from "./errands.ts";
 import { parse, type ServerFrame, type Snapshot, type Transient, type Welcome } from "./frames.ts";
 import { Link } from "./link.ts";
 import { Mailbox } from "./mailbox.ts";
 import type { Cursor, Output, Parts } from "./parts.ts";
 import { Recovery } from "./recovery.ts";
 import { sendWrites } from "./sends.ts";
+import { SyncTasks } from "./sync-tasks.ts";
 import type { Transients } from "./transient.ts";
 import type { Connection, Feature, SignOutReason } from "./types.ts";
 
@@ -63,7 +63,7 @@ export class Session {
   readonly #parts: Parts;
   readonly #device: string;
   readonly #dialer: Dialer;
-  readonly #errands: Errands;
+  readonly #syncTasks: SyncTasks;
   readonly #recovery: Recovery;
   /** And up to here it is in the store. */
   #saved: Cursor | undefined;
@@ -84,7 +84,7 @@ export class Session {
     this.#link = this.#newLink();
     this.calls = new Calls(clock, () => this.features);
     this.mailbox = new Mailbox(archive, outbox, effects, clock);
-    this.#errands = new Errands(archive, outbox.releases, this.mailbox, this.calls);
+    this.#syncTasks = new SyncTasks(archive, outbox.releases, this.mailbox, this.calls);
     this.#recovery = new Recovery(parts, this.calls);
   }
 
@@ -322,7 +322,7 @@ export class Session {
       this.calls.stop("history was restored");
       this.#parts.outbox.renumbered();
     }
-    this.#errands.forget();
+    this.#syncTasks.cancel();
     this.#recovery.snapshot(this.#ep);
     this.mailbox.snapshot(frame, isSame);
     this.cursor = { ep: this.#ep, useq: frame.at };
@@ -368,7 +368,7 @@ export class Session {
       sendWrites(this.#parts, this, link);
     }
     if (this.#isReplaying) {
-      this.#errands.run();
+      this.#syncTasks.run();
       this.calls.send(link);
       this.transients?.company.send(link);
       if (this.deferred.length && this.#requestedOn !== link) {

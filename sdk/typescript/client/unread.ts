@@ -117,7 +117,7 @@ export class UnreadTotal {
   }
 
   #hasUnsentRead(): boolean {
-    return this.#archive.untold.size > 0;
+    return this.#archive.unreportedReads.size > 0;
   }
 
   /** Recounts the conversations that have changed, or whose mute has ended. */

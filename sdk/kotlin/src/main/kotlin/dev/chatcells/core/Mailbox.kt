@@ -186,12 +186,12 @@ internal class Mailbox(
     }
 
     private fun membership(chat: Chat, event: Event.Membership) {
-        val isDeparture = event.op == "remove" || event.op == "leave"
+        val endsMembership = event.op == "remove" || event.op == "leave"
         if (event.user != context.user) {
             // The summary may already include this change, so the count cannot be derived from it.
-            if (isDeparture || event.op == "add") chat.staleness++
+            if (endsMembership || event.op == "add") chat.staleness++
             archive.changed(chat)
-        } else if (isDeparture) {
+        } else if (endsMembership) {
             archive.remove(chat)
             outbox.settle { it.conv == chat.id }
             // A page that is on its way can still list the conversation.

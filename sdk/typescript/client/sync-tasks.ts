@@ -1,4 +1,4 @@
-/** What the client asks and tells by itself: missing messages, summaries, pins and blocks, how far this user has read, and unused uploads. */
+/** The requests that the client makes by itself: missing messages, summaries, pins and blocks, read watermarks, and the release of unused uploads. */
 import type { Archive, Kept } from "./archive.ts";
 import type { Calls, Command } from "./calls.ts";
 import type { Answered, ConversationPage, Page } from "./frames.ts";
@@ -6,14 +6,14 @@ import type { Mailbox } from "./mailbox.ts";
 import type { Releases } from "./releases.ts";
 
 /** A gateway lets four wait for a cell that is down, and asks for two pages at once. The application's own commands need room. */
-const ERRANDS_MAX = 6;
+const TASKS_MAX = 6;
 const PAGE_LEN = 50;
 /** Who is more events behind starts with the newest page; what lies between is fetched when somebody scrolls there. */
 const CATCH_UP_MAX = 500;
 /** More unknown conversations than this are found quicker by paging through the list. */
 const LOOKUPS_MAX = 20;
 
-export class Errands {
+export class SyncTasks {
   readonly #archive: Archive;
   readonly #releases: Releases;
   readonly #mailbox: Mailbox;
@@ -28,19 +28,19 @@ export class Errands {
     this.#calls = calls;
   }
 
-  /** A snapshot comes: what was asked is void. */
-  forget(): void {
+  /** A snapshot replaces everything, so the pending requests are void. */
+  cancel(): void {
     this.#running.clear();
     this.#refusedCursor = undefined;
-    this.#calls.dropErrands();
+    this.#calls.dropInternal();
   }
 
   /** Starts what is due. */
   run(): void {
     const { strange, next, wanted } = this.#mailbox;
     const { blocks } = this.#archive;
-    const places = ERRANDS_MAX + this.#calls.down;
-    if (strange.length && !this.#lookUp(places)) this.#meet();
+    const places = TASKS_MAX + this.#calls.down;
+    if (strange.length && !this.#lookUp(places)) this.#findInList();
     if (!blocks.isComplete) this.#fetchBlocks([], blocks.version);
     for (const [file, conv] of this.#releases.due) {
       if (this.#running.size >= places) break;
@@ -50,9 +50,9 @@ export class Errands {
     if (this.#mailbox.total.isDue) this.#recount();
     for (const id of this.#archive.due) {
       if (this.#running.size >= places) return;
-      const conv = this.#archive.get(id)!;
-      if (conv.behind) this.#pull(conv, conv.behind);
-      if (conv.read > conv.told) this.#tell(conv);
+      const conv = this.#archive.get(id);
+      if (conv?.behind) this.#pull(conv, conv.behind);
+      if (conv && conv.read > conv.told) this.#reportRead(conv);
     }
     for (const id of this.#archive.pins.stale) {
       if (this.#running.size >= places) return;
@@ -132,7 +132,7 @@ export class Errands {
     });
   }
 
-  #tell({ id, read }: Kept): void {
+  #reportRead({ id, read }: Kept): void {
     this.#start({ t: "read", conv: id, upto: read }, () => {
       const now = this.#archive.get(id);
       if (now) this.#archive.put({ ...now, told: Math.max(now.told, read) });
@@ -147,12 +147,12 @@ export class Errands {
   }
 
   /** Events came from conversations that the snapshot did not name. They are among the newest. */
-  #meet(cursor?: string, sought = this.#mailbox.strange): void {
+  #findInList(cursor?: string, sought = this.#mailbox.strange): void {
     const mailbox = this.#mailbox;
     this.#start({ t: "convs", cursor }, (answer) => {
       const page = answer as ConversationPage | undefined;
       if (page) mailbox.conversations(page);
-      if (page?.next && mailbox.strange.length) return this.#lookUp(ERRANDS_MAX) || this.#meet(page.next, sought);
+      if (page?.next && mailbox.strange.length) return this.#lookUp(TASKS_MAX) || this.#findInList(page.next, sought);
       // What was not found is gone again. What came meanwhile has moved to the first page.
       mailbox.strange = mailbox.strange.filter((event) => !sought.includes(event));
     });
