@@ -1,7 +1,9 @@
 /** Runs a session: feeds it what happens, writes to the store, talks to the server, keeps the time, and tells of changes. */
+import { hashOf } from "./hash.ts";
 import type { State } from "./state.ts";
 import type { Channel, Connect } from "./transport.ts";
 import type { Store, TokenProvider, Update } from "./types.ts";
+import { HASH_SUFFIX } from "./writes.ts";
 
 export interface Surroundings {
   readonly store: Store;
@@ -127,12 +129,12 @@ export class Driver {
     );
   }
 
-  /** Files are stored as bytes: a `File` can be a mere reference to the disk, and some stores refuse a `Blob`. */
+  /** Files are stored as bytes, with their hash: a `File` can be a mere reference to the disk, and some stores refuse a `Blob`. */
   #store(entries: readonly (readonly [key: string, value: unknown])[]): Promise<void> {
     const { store, prefix } = this.#around;
     const changes = entries.map(([key, value]): [string, unknown] => [prefix + key, value]);
     const reads = changes.flatMap((change) => (change[1] instanceof Blob ? [read(change, change[1])] : []));
-    return reads.length ? Promise.all(reads).then(() => store.write(changes)) : store.write(changes);
+    return reads.length ? Promise.all(reads).then((hashes) => store.write([...changes, ...hashes])) : store.write(changes);
   }
 
   #perform(): void {
@@ -180,8 +182,10 @@ export class Driver {
   }
 }
 
-/** A file that cannot be read is not stored, and fails its message at the upload. */
-async function read(change: [key: string, value: unknown], blob: Blob): Promise<void> {
+/** Puts the bytes into `change`, and returns the record of their hash. A file that cannot be read is not stored, and fails its message at the upload. */
+async function read(change: [key: string, value: unknown], blob: Blob): Promise<[key: string, value: unknown]> {
   // React Native's `Blob` has no `arrayBuffer`, unless `openNativeClient` adds it.
-  change[1] = await blob.arrayBuffer?.().catch(() => undefined);
+  const bytes = await blob.arrayBuffer?.().catch(() => undefined);
+  change[1] = bytes;
+  return [change[0] + HASH_SUFFIX, bytes && hashOf(bytes)];
 }

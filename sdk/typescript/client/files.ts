@@ -56,6 +56,7 @@ export async function uploadQueued(remote: Remote, { mid, to, uploads = [] }: Me
     const blob = outbox.file(file.local);
     const bytes = blob && (await bytesOf(blob).catch(() => undefined));
     if (!bytes) throw refused(400, "bad_request", `failed to read the file ${file.name}`);
+    if (!outbox.isIntact(file.local, bytes)) throw refused(400, "bad_request", `failed to read the file ${file.name}: its stored copy is damaged`);
     const { type } = await transfer(remote, reserved, await payloadOf(bytes), { signal, onProgress }).catch((error: Refusal) => {
       // The URL has expired between two attempts.
       throw error.code === 403 && !isFresh(reserved) ? refused(503, "unavailable", error.message, true) : error;
@@ -119,11 +120,12 @@ function bytesOf(blob: Blob): Promise<ArrayBuffer> {
   return ("arrayBuffer" in blob ? blob : new Response(blob)).arrayBuffer();
 }
 
-/** Repairs a name that the server would refuse, because users cannot be asked to rename what they drop. */
+/** Repairs a name that the server would refuse, because users cannot be asked to rename what they drop. A long one keeps its extension. */
 function validName(name: string): string {
-  const bytes = new Uint8Array(NAME_LEN_MAX);
-  const { written } = new TextEncoder().encodeInto(name.replace(/[\p{Cc}/\\]/gu, "_"), bytes);
-  return new TextDecoder().decode(bytes.subarray(0, written)) || "file";
+  const extension = /\.\w{1,16}$/.exec(name)?.[0] ?? "";
+  const bytes = new Uint8Array(NAME_LEN_MAX - extension.length);
+  const { written } = new TextEncoder().encodeInto(name.slice(0, name.length - extension.length).replace(/[\p{Cc}/\\]/gu, "_"), bytes);
+  return new TextDecoder().decode(bytes.subarray(0, written)) + extension || "file";
 }
 
 /** The server answers with problem details. A proxy can answer with anything. */

@@ -10,10 +10,11 @@ import { backoff, type Clock } from "./clock.ts";
 import { Copies } from "./copies.ts";
 import type { Effects } from "./effects.ts";
 import type { Event, Failure } from "./frames.ts";
+import { hashOf } from "./hash.ts";
 import { Releases } from "./releases.ts";
 import type { Body, PendingChange, SendDelay, UploadProgress } from "./types.ts";
 import { uuid } from "./uuid.ts";
-import { BYTES_KEY, type Cancelled, type ChangeEntry, type Entry, entryKey, interleave, isMessage, isOpen, type MessageEntry, needsUpload, OWN, queueOf, RESEND_AGE_MAX_MS, type Stored, type Upload, wireBody } from "./writes.ts";
+import { BYTES_KEY, type Cancelled, type ChangeEntry, type Entry, entryKey, HASH_SUFFIX, interleave, isMessage, isOpen, type MessageEntry, needsUpload, OWN, queueOf, RESEND_AGE_MAX_MS, type Stored, type Upload, wireBody } from "./writes.ts";
 
 /** Failed ones included: some hours of writing without a network. */
 export const OUTBOX_LEN_MAX = 1000;
@@ -62,8 +63,8 @@ export class Outbox {
   /** In their order. */
   readonly #entries = new Map<string, Entry>();
   readonly #cancelled = new Map<string, Cancelled>();
-  /** The files of the messages, by their local IDs. */
-  readonly #bytes = new Map<string, Blob>();
+  /** The files of the messages, by their local IDs. One that comes from the store has the hash with which it was stored. */
+  readonly #files = new Map<string, { readonly blob: Blob; readonly hash?: unknown }>();
   /** The messages whose files are being uploaded. Unlike commands, uploads outlast the connection. */
   readonly #uploading = new Map<string, Uploading>();
   /** On their way, each with the `mid` that it named as `after`. */
@@ -105,9 +106,10 @@ export class Outbox {
     this.copies.restore(records);
     const stored = queueOf(records);
     const locals = new Set(stored.flatMap((entry) => uploadsOf(entry).map(({ local }) => BYTES_KEY + local)));
-    for (const [key, bytes] of records) {
-      if (locals.has(key)) this.#bytes.set(key.slice(BYTES_KEY.length), bytes instanceof Blob ? bytes : new Blob([bytes as ArrayBuffer]));
-      else if (key.startsWith(BYTES_KEY)) this.#effects.write(key, undefined);
+    const files = new Map(records.filter(([key]) => key.startsWith(BYTES_KEY)));
+    for (const [key, bytes] of files) {
+      if (locals.has(key)) this.#files.set(key.slice(BYTES_KEY.length), { blob: bytes instanceof Blob ? bytes : new Blob([bytes as ArrayBuffer]), hash: files.get(key + HASH_SUFFIX) });
+      else if (!locals.has(key.replace(HASH_SUFFIX, ""))) this.#effects.write(key, undefined);
     }
     for (const entry of stored) if ("isCancelled" in entry) this.#cancelled.set(entry.mid, entry);
     const merged = interleave(this.all(), stored.filter((entry): entry is Entry => !("isCancelled" in entry)));
@@ -140,7 +142,13 @@ export class Outbox {
   }
 
   file(local: string): Blob | undefined {
-    return this.#bytes.get(local);
+    return this.#files.get(local)?.blob;
+  }
+
+  /** Whether these bytes of a {@link file} are the ones that were queued. */
+  isIntact(local: string, bytes: ArrayBuffer): boolean {
+    const hash = this.#files.get(local)?.hash;
+    return hash === undefined || hash === hashOf(bytes);
   }
 
   /** The upload that {@link next} has started. `ending` aborts when it is no longer wanted, and whoever uploads sets `progress`. */
@@ -159,7 +167,7 @@ export class Outbox {
   add<T extends Omit<MessageEntry, "n"> | Omit<ChangeEntry, "n">>(write: T, files?: ReadonlyMap<string, Blob>): T & { n: number } {
     if (this.#entries.size >= OUTBOX_LEN_MAX) throw new Error("the outbox is full");
     for (const [local, blob] of files ?? []) {
-      this.#bytes.set(local, blob);
+      this.#files.set(local, { blob });
       this.#effects.write(BYTES_KEY + local, blob);
     }
     if ("command" in write) this.copies.observe({ ...write.command, k: write.command.t });
@@ -215,8 +223,8 @@ export class Outbox {
     if (!entry) return;
     this.#drop(entry);
     for (const { local } of uploadsOf(entry)) {
-      this.#bytes.delete(local);
-      this.#effects.write(BYTES_KEY + local, undefined);
+      this.#files.delete(local);
+      for (const key of [local, local + HASH_SUFFIX]) this.#effects.write(BYTES_KEY + key, undefined);
     }
   }
 

@@ -71,6 +71,8 @@ export interface Reservation {
 /** The prefixes of the keys that belong to the outbox. */
 export const ENTRY_KEYS = ["o/", "w/"];
 export const BYTES_KEY = "f/";
+/** Follows the key of a file's bytes, to make that of their hash. Release 0.3.0 stored none. */
+export const HASH_SUFFIX = "#";
 
 /** This is part of the stored format. An entry is deleted under the key that this returns, also by a page of another release that shares the store. */
 export function entryKey(entry: Stored): string {

@@ -17,13 +17,16 @@ export interface SqliteStore extends Store {
 interface Row {
   readonly key: string;
   readonly json: string | null;
-  readonly bytes: Uint8Array | null;
+  readonly bytes: Uint8Array | string | null;
 }
 
 /** The rows of one query. Parsing them takes about a frame, and the screen responds between two queries. */
 const PAGE_LEN = 2000;
 /** Sorts behind every character that keys here have. */
 const LAST = "\u{10ffff}";
+
+/** In a browser, `expo-sqlite` returns a BLOB as a view of memory that the next row reuses. It copies text. */
+const BYTES_COLUMN = "document" in globalThis ? "hex(bytes) AS bytes" : "bytes";
 
 /** Deleted rows are overwritten, and there is no write-ahead log that would keep them. A commit has reached the disk. */
 const SETUP = `PRAGMA secure_delete = ON; PRAGMA journal_mode = DELETE; PRAGMA synchronous = FULL;
@@ -54,11 +57,16 @@ async function list(db: SqliteDatabase, prefix: string): Promise<[string, unknow
   const entries: [string, unknown][] = [];
   for (;;) {
     const after = entries.at(-1)?.[0];
-    const sql = `SELECT key, json, bytes FROM chatcells WHERE key ${after === undefined ? ">=" : ">"} ? AND key < ? ORDER BY key LIMIT ?`;
+    const sql = `SELECT key, json, ${BYTES_COLUMN} FROM chatcells WHERE key ${after === undefined ? ">=" : ">"} ? AND key < ? ORDER BY key LIMIT ?`;
     const rows = (await db.getAllAsync(sql, [after ?? prefix, prefix + LAST, PAGE_LEN])) as Row[];
-    for (const { key, json, bytes } of rows) entries.push([key, json === null ? new Uint8Array(bytes ?? []).buffer : JSON.parse(json)]);
+    for (const { key, json, bytes } of rows) entries.push([key, json === null ? bufferOf(bytes) : JSON.parse(json)]);
     if (rows.length < PAGE_LEN) return entries;
   }
+}
+
+function bufferOf(bytes: Row["bytes"]): ArrayBuffer {
+  if (typeof bytes !== "string") return new Uint8Array(bytes ?? []).buffer;
+  return new Uint8Array(bytes.length / 2).map((_, at) => Number.parseInt(bytes.slice(2 * at, 2 * at + 2), 16)).buffer;
 }
 
 /** All JSON values go in one statement, because each call crosses to a native thread. */

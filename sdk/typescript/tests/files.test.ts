@@ -36,8 +36,8 @@ test("an upload sends the bytes with their length, reports progress and repairs 
     response.end(STORED);
   });
   const progress: number[] = [];
-  const file = await client.upload("user:carol", data, { name: `a/b\n${"é".repeat(200)}`, onProgress: ({ sent }) => progress.push(sent) });
-  const name = `a_b_${"é".repeat(125)}`;
+  const file = await client.upload("user:carol", data, { name: `a/b\n${"é".repeat(200)}.pdf`, onProgress: ({ sent }) => progress.push(sent) });
+  const name = `a_b_${"é".repeat(123)}.pdf`;
   assert.deepEqual(file, { id: "f1", conv: BOB, name, size: 600_000, type: "image/png", sha256: "ab" });
   assert.deepEqual(received, ["PUT", `/chat${PATH}`, "600000", true]);
   assert.deepEqual([server.commands[0]?.to, server.commands[0]?.name], [{ user: "carol" }, name]);
@@ -120,6 +120,34 @@ test("a message with files outlasts a restart with their bytes, and later text d
   await chat.countUnsent();
   assert.deepEqual(await options.store.list("/0/f/"), []);
 });
+
+for (const [damage, change] of [
+  ["another file's bytes", (_own: ArrayBuffer, other: ArrayBuffer) => other],
+  ["a changed last byte", (own: ArrayBuffer) => new Uint8Array(own).fill(0, -1).buffer],
+] as const) {
+  test(`a queued file that comes back from the store with ${damage} fails, and is not uploaded`, async (t) => {
+    const received: string[] = [];
+    const { server, base } = await gateway(t, async (request, response) => {
+      received.push(String(await buffer(request)));
+      response.end(STORED);
+    });
+    accepting(server);
+    t.mock.method(console, "warn", () => {});
+    const options = { urls: [`${base}/`], transport: "websocket", webSocket: server.webSocket, store: memoryStore() } as const;
+    const offline = await openClient({ ...options, token: () => undefined });
+    const keys: string[] = [];
+    for (const text of ["for bob", "for eve"]) keys.push(`/0/f/${bodyFiles((await offline.send("user:bob", { files: [{ id: new File([text], "a.txt"), name: "a.txt" }] })).body)[0]?.id}`);
+    await offline.close({ timeoutMs: 0 });
+    const stored = new Map(await options.store.list("/0/f/"));
+    const [own, other] = keys.map((key) => stored.get(key)) as [ArrayBuffer, ArrayBuffer];
+    await options.store.write([[keys[0] ?? "", change(own, other)]]);
+
+    const chat = await openClient({ ...options, token: "jwt" });
+    t.after(() => chat.close());
+    await assert.rejects(chat.flush());
+    assert.deepEqual([received, chat.failed().map(({ error }) => error)], [["for eve"], ["failed to read the file a.txt: its stored copy is damaged"]]);
+  });
+}
 
 test("a failed message frees its upload slots, and a retry uploads its files again", async (t) => {
   let requests = 0;
