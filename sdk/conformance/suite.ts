@@ -3,6 +3,7 @@ import { checkSelection } from "./harness/scenario.ts";
 import "./scenarios/vectors.ts";
 import "./scenarios/resume.ts";
 import "./scenarios/restore.ts";
+import "./scenarios/background.ts";
 import "./scenarios/retries.ts";
 import "./scenarios/failover.ts";
 import "./scenarios/cluster.ts";

@@ -31,6 +31,8 @@ async function handle(request: Frame): Promise<unknown> {
   switch (op) {
     case "ready":
       return chat.ready();
+    case "background":
+      return chat.setBackground(request.on);
     case "stopped":
       return chat.connection.state === "stopped" ? chat.connection.why : null;
     case "queue":

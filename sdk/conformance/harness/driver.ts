@@ -21,6 +21,9 @@ const PROGRAMS: Record<string, () => [string, ...string[]]> = {
 
 export const CLIENTS = process.env.CLIENTS?.split(",") ?? Object.keys(PROGRAMS);
 
+/** The clients that have a background state. */
+export const PHONE_CLIENTS = ["typescript", "kotlin"];
+
 export interface OpenOptions {
   readonly urls: readonly string[];
   readonly user: string;
@@ -58,6 +61,10 @@ export class Driver {
 
   async ready(): Promise<void> {
     await this.#request("ready");
+  }
+
+  async setBackground(on: boolean): Promise<void> {
+    await this.#request("background", { on });
   }
 
   /** Resolves when the message is durable in the outbox. */

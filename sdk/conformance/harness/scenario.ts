@@ -37,10 +37,12 @@ export function checkSelection(): void {
   if (only) test("every default scenario exists", () => assertAllRan(only, registered));
 }
 
-export function scenario(title: string, play: (stage: Stage) => Promise<void>): void {
+/** `clients` are those that have the capability. */
+export function scenario(title: string, play: (stage: Stage) => Promise<void>, clients: readonly string[] = CLIENTS): void {
   if (only && !only.includes(title)) return;
   registered.add(title);
   for (const [name, client] of drivers) {
+    if (!clients.includes(name)) continue;
     test(`${name}: ${title}`, { timeout: SCENARIO_TIME_MAX_MS }, async (t) => {
       const [server, other, folder] = await Promise.all([Server.start(), Server.start(), mkdtemp(join(tmpdir(), "chatcells-conformance-"))]);
       let resets = 0;

@@ -115,6 +115,10 @@ export class Peer {
     assert.equal(this.acked, useq);
   }
 
+  async expectClosed(): Promise<void> {
+    await until("the end of the connection", () => this.#socket.readyState === this.#socket.CLOSED || undefined);
+  }
+
   /** Stops reading, as a host without power does. */
   freeze(): void {
     this.#socket.pause();

@@ -1,5 +1,6 @@
 /** Confirmed messages that a restore has lost: each is sent again, or fails, unless it was deleted. */
 import assert from "node:assert/strict";
+import { PHONE_CLIENTS } from "../harness/driver.ts";
 import { DIRECT, direct, type Frame, message, posted, refusal, stored, TS, welcome } from "../harness/frames.ts";
 import { type Stage, scenario } from "../harness/scenario.ts";
 import type { Peer } from "../harness/server.ts";
@@ -122,6 +123,17 @@ scenario("a client that was not running at the restore sends nothing again, and 
   await expectResent(stage, (await stage.server.accept()).snapshot(RESTORED), []);
   await stage.client.expectFailed([lost]);
 });
+
+scenario("a client that was in the background may have missed a deletion, so it fails what is lost", async (stage) => {
+  const first = await stage.live();
+  const lost = await confirm(stage, first, 11, 1);
+  await stage.client.setBackground(true);
+  await first.expectClosed();
+  keepOnly(stage);
+  await stage.client.setBackground(false);
+  await expectResent(stage, (await stage.server.accept()).snapshot(RESTORED), []);
+  await stage.client.expectFailed([lost]);
+}, PHONE_CLIENTS);
 
 scenario("a restart before the restore does not keep a message from being sent again", async (stage) => {
   const mid = await confirm(stage, await stage.live(), 11, 1);

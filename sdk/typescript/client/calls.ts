@@ -31,6 +31,10 @@ export class Calls {
     this.#features = features;
   }
 
+  get size(): number {
+    return this.#calls.length;
+  }
+
   /** How many wait for a cell that is down. They take nobody's place: other cells are not. */
   get down(): number {
     return this.#calls.filter((call) => call.isDown).length;

@@ -153,6 +153,11 @@ export class Client implements ChatClient {
     return this.#state.outbox.delay(conv);
   }
 
+  setBackground(on: boolean): void {
+    this.#state.session.setBackground(on);
+    this.#driver.run();
+  }
+
   async ready(options?: WaitOptions): Promise<void> {
     await this.#waits.ready(timeoutOf(options));
   }

@@ -38,6 +38,11 @@ export class Recovery {
     this.#liveAt = this.#parts.clock.unix();
   }
 
+  /** The client has disconnected while the cluster serves, so it misses deletions from now on. */
+  left(): void {
+    this.#liveAt = -Infinity;
+  }
+
   /** A snapshot replaces events that this device has not seen. The pending checks are void. */
   snapshot(ep: string): void {
     const { copies } = this.#parts.outbox;

@@ -65,8 +65,9 @@ export class Session {
   readonly #dialer: Dialer;
   readonly #syncTasks: SyncTasks;
   readonly #recovery: Recovery;
-  /** And up to here it is in the store. */
+  /** And up to here it is in the store, and may be acked. It stays behind in the background, because a resume acks it too. */
   #saved: Cursor | undefined;
+  #isBackground = false;
   #phase: Phase = "waiting";
   #until = 0;
   #nextAttemptMin = 0;
@@ -139,7 +140,14 @@ export class Session {
   /** The store has everything up to this place of the mailbox, and of the outbox. */
   saved(cursor: Cursor | undefined, outbox: number): void {
     this.#parts.outbox.saved(outbox);
-    if (cursor) this.#saved = cursor;
+    if (cursor && !this.#isBackground) this.#saved = cursor;
+  }
+
+  setBackground(on: boolean): void {
+    this.#isBackground = on;
+    // A new object is stored again, and then reaches `saved`.
+    this.cursor &&= { ...this.cursor };
+    if (!on) this.wake();
   }
 
   /** The network is back, or the page is: do not wait any longer, and do not trust a connection that slept. */
@@ -194,7 +202,8 @@ export class Session {
     this.calls.expire();
     this.transients?.company.expire();
     if (this.#isWelcome) this.#tend();
-    else if (this.#until <= clock.now()) {
+    if (this.#isBackground) this.#rest();
+    if (!this.#isWelcome && this.#until <= clock.now()) {
       if (this.#phase === "waiting") this.#attempt();
       else if (this.#phase === "token") this.noToken("token request timed out");
       else if (!this.isStopped) this.#leave("connection timed out");
@@ -378,6 +387,18 @@ export class Session {
       link.requestInline();
     }
     link.ack(this.#saved?.useq ?? 0);
+  }
+
+  /** In the background, the client is connected only while it has something to send. */
+  #rest(): void {
+    const { outbox, archive } = this.#parts;
+    if (outbox.unsent().length || this.calls.size || archive.unreportedReads.size) {
+      if (this.#until === Infinity) this.wake();
+    } else if (this.#until < Infinity || this.#phase !== "waiting") {
+      if (this.#isWelcome) this.#link.ack(this.#saved?.useq ?? 0, true);
+      this.#recovery.left();
+      this.#leave("the app is in the background", Infinity);
+    }
   }
 
   /** Ends a connection that is no good, and comes back. */

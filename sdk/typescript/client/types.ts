@@ -85,7 +85,7 @@ export type Connection =
   | { readonly state: "connecting" }
   /** Everything that was missed has been taken in. */
   | { readonly state: "live" }
-  /** `retryAt`: Unix milliseconds of the next attempt. */
+  /** `retryAt`: Unix milliseconds of the next attempt, or `Infinity` during {@link ChatClient.setBackground}. */
   | { readonly state: "waiting"; readonly retryAt: number; readonly why: string }
   /** For good: another tab took over, the token was refused, … A new {@link ChatClient} is needed. */
   | { readonly state: "stopped"; readonly why: "replaced" | "token" | "closed" | "protocol" | "store"; readonly message: string };
@@ -447,6 +447,11 @@ export interface ChatClient {
   /** Reports a message to the application's backend. No other user learns of it. `comment` has up to 1,000 characters. Requires the feature `reports`. */
   report(conv: string, cseq: number, reason: ReportReason, options?: WriteOptions & { readonly comment?: string | undefined }): Promise<void>;
 
+  /**
+   * In the background, the client acknowledges no events, so the server sends this device its push notifications. It is connected only
+   * while it has writes or requests to send. `openNativeClient` calls this by itself.
+   */
+  setBackground(on: boolean): void;
   /** Resolves when the connection is `live`. Rejects with the cause if the client stops, or after `timeoutMs` (30 s by default). */
   ready(options?: WaitOptions): Promise<void>;
   /**

@@ -1,5 +1,5 @@
-/** Opens the client in an app: with a durable store, and awake again whenever the app or the network is back. */
-import { AppState } from "react-native";
+/** Opens the client in an app: with a durable store, in the background while the app is, and awake again when the network is back. */
+import { AppState, Platform } from "react-native";
 import { Client } from "../client/chat.ts";
 import { CLOCK } from "../client/clock.ts";
 import { Owner } from "../client/owner.ts";
@@ -50,7 +50,10 @@ export async function openNativeClient(options: NativeClientOptions): Promise<Ch
     state.local = new Local(chat, values, (key, value) => chat.change(() => state.effects.write(LOCAL + key, value)));
     locals.set(chat, state.local);
     const wake = (): void => chat.change(() => state.session.wake());
-    for (const watch of [AppState.addEventListener("change", (status) => status === "active" && wake()), options.watchNetwork?.(wake)]) {
+    // A web build gets no push notifications in the place of its connection.
+    const follow = (status: string | null | undefined): void => chat.setBackground(status === "background" && Platform.OS !== "web");
+    follow(AppState.currentState);
+    for (const watch of [AppState.addEventListener("change", follow), options.watchNetwork?.(wake)]) {
       if (watch) stops.push(typeof watch === "function" ? watch : () => watch.remove());
     }
     return chat;

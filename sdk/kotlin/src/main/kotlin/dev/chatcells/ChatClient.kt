@@ -54,6 +54,8 @@ public class Tokens private constructor(internal val isFixed: Boolean, internal 
  * offline, and then the latest state after each change. It completes when the client closes, signs out or loses its store.
  */
 public class ChatClient private constructor(public val user: String, internal val engine: Engine) {
+    @Volatile private var isBackground = false
+
     public val connection: StateFlow<Connection> = engine.connection.asStateFlow()
 
     /** Updates from now on. A collector that falls 1,024 behind misses the oldest. */
@@ -103,8 +105,18 @@ public class ChatClient private constructor(public val user: String, internal va
         } ?: throw TimedOutException(isQueued = true)
     }
 
-    /** Reconnects without further delay, or checks the connection. Call it when the app returns to the foreground or the network changes. */
+    /** Reconnects without further delay, or checks the connection. Call it when the network changes. */
     public fun wake(): Unit = engine.postLater { wake() }
+
+    /**
+     * Call it whenever the app leaves or enters the foreground. In the background, the client acknowledges no events, so the server sends
+     * this device its push notifications. It is connected only while it has writes or requests to send.
+     */
+    public fun setBackground(on: Boolean) {
+        isBackground = on
+        // Posts can overtake each other, so each applies the latest value.
+        engine.postLater { setBackground(this@ChatClient.isBackground) }
+    }
 
     /** The writes that [signOut] would remove: pending changes, and messages that are unsent or failed. */
     public suspend fun countUnsent(): Int = engine.read { countUnsent() }

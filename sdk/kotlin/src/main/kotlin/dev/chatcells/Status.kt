@@ -10,7 +10,7 @@ public sealed interface Connection {
     /** The client has every event that it missed. */
     public data object Live : Connection
 
-    /** The next attempt starts at [retryAt], in Unix milliseconds. */
+    /** The next attempt starts at [retryAt], in Unix milliseconds. It is [Long.MAX_VALUE] during [ChatClient.setBackground]. */
     public data class Waiting(val retryAt: Long, val why: String) : Connection
 
     /** The client does not connect again. Close it, and open another. */

@@ -37,6 +37,9 @@ internal class Link(private val context: Context, welcome: Frame.Welcome, useq: 
     var leaveAt = NEVER
     var hasInline = false
 
+    /** False in the background. */
+    var isAcking = true
+
     val room: Int get() = inflightMax - pending.size
 
     val isDead: Boolean get() = deadAt() <= clock.elapsed
@@ -79,13 +82,14 @@ internal class Link(private val context: Context, welcome: Frame.Welcome, useq: 
     /** Sends the acknowledgement, heartbeat and ping that are due. */
     fun step() {
         val now = clock.elapsed
-        if (received > acked) ackAt = minOf(ackAt, now + ACK_DELAY_MS)
+        if (received > acked && isAcking) ackAt = minOf(ackAt, now + ACK_DELAY_MS)
         if (ackAt <= now || received - acked >= ACK_BATCH_LEN) ack()
         if (pingAt() <= now) ping()
         if (spokeAt + heartbeatMs <= now) say(objectOf())
     }
 
     fun ack() {
+        if (!isAcking) return
         if (received > acked) say(command("ack", "u" to received))
         acked = received
         ackAt = NEVER

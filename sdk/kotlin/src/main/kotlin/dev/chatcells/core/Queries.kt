@@ -26,6 +26,8 @@ internal class Queries(private val context: Context) {
     val deadline: Long
         get() = queries.minOfOrNull { if (it.dueAt > clock.elapsed) minOf(it.dueAt, it.until) else it.until } ?: NEVER
 
+    val isEmpty: Boolean get() = queries.isEmpty()
+
     /** How many were refused for now. */
     val retrying: Int get() = queries.count { it.tries > 0 }
 

@@ -34,6 +34,11 @@ internal class Recovery(private val context: Context, private val outbox: Outbox
         liveAt = context.clock.unix
     }
 
+    /** The client has disconnected while the cluster serves, so it misses deletions from now on. */
+    fun left() {
+        liveAt = 0
+    }
+
     /** A snapshot replaces events that this device has not seen. The pending checks are void. */
     fun snapshot(ep: String) {
         if (ep == copies.ep || abs(context.clock.unix - liveAt) > ABSENCE_MAX_MS) copies.doubt { true }

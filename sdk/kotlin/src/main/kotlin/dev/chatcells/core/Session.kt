@@ -47,6 +47,18 @@ internal class Session(val context: Context, private val access: Access) {
     private var cursor = context.meta.cursor
     private var mayResume = true
 
+    /** The [cursor] when the app went to the background. */
+    private var heldCursor: Cursor? = null
+
+    /** A resume acknowledges its cursor. */
+    private val resumeFrom: Cursor? get() = (if (isBackground) heldCursor else cursor)?.takeIf { mayResume }
+
+    /** What the latest `hello` named. */
+    private var offered: Cursor? = null
+
+    var isBackground = false
+        private set
+
     var connection: Connection = Connection.Connecting
         private set
 
@@ -73,7 +85,8 @@ internal class Session(val context: Context, private val access: Access) {
     fun opened() {
         if (phase != Phase.CONNECTING) return
         phase = Phase.HELLO
-        val resume = cursor?.takeIf { mayResume }?.let { objectOf("ep" to it.ep, "useq" to it.useq) }
+        offered = resumeFrom
+        val resume = offered?.let { objectOf("ep" to it.ep, "useq" to it.useq) }
         val hello = command(
             "hello",
             "v" to 1,
@@ -106,6 +119,14 @@ internal class Session(val context: Context, private val access: Access) {
     fun wake() {
         if (phase == Phase.WAITING) until = nextAttemptMin
         link?.ping()
+    }
+
+    fun setBackground(on: Boolean) {
+        if (!isBackground) heldCursor = cursor
+        link?.ack()
+        link?.isAcking = !on
+        isBackground = on
+        if (!on) wake()
     }
 
     fun type(conv: String) {
@@ -142,6 +163,7 @@ internal class Session(val context: Context, private val access: Access) {
             listOfNotNull(archive[conv]?.let(archive::timeline)?.get(cseq), rooms[conv]?.timeline?.get(cseq))
         }
         link?.let(::serve)
+        if (isBackground && phase != Phase.STOPPED) rest()
         if (link == null && until <= clock.elapsed) timeOut()
         archive.save()
         outbox.save()
@@ -151,6 +173,20 @@ internal class Session(val context: Context, private val access: Access) {
         val alarmAt = minOf(archive.alarms.values.minOrNull() ?: NEVER, rooms.expiry, outbox.expiry)
         val alarm = if (alarmAt == NEVER) NEVER else clock.elapsed + minOf(alarmAt - context.serverTime, SLEEP_MAX_MS)
         return minOf(own, alarm, queries.deadline, sender.deadline, presences.deadline, rooms.deadline)
+    }
+
+    /** In the background, the client is connected only while it has something to send. */
+    private fun rest() {
+        val isResting = phase == Phase.WAITING && until == NEVER
+        if (outbox.all.any { it.isOpen } || !queries.isEmpty) {
+            if (isResting) wake()
+        } else if (!isResting) {
+            disconnect()
+            recovery.left()
+            phase = Phase.WAITING
+            until = NEVER
+            connection = Connection.Waiting(NEVER, "the app is in the background")
+        }
     }
 
     private fun timeOut() {
@@ -232,12 +268,12 @@ internal class Session(val context: Context, private val access: Access) {
     }
 
     private fun welcome(welcome: Frame.Welcome) {
-        val resumed = cursor?.takeIf { mayResume && it.ep == welcome.ep }
+        val resumed = offered?.takeIf { it.ep == welcome.ep }
         if (phase != Phase.HELLO || (welcome.resumed && resumed == null)) return reconnect("the server's welcome does not match the hello")
         if (welcome.user != context.user) return stop(StopReason.TOKEN, "the token is for ${welcome.user}, not for ${context.user}")
         dialer.welcomed(welcome.rt)
         context.meta = context.meta.copy(features = welcome.features, aheadMs = clock.unix - welcome.now)
-        link = Link(context, welcome, resumed?.useq ?: 0)
+        link = Link(context, welcome, resumed?.useq ?: 0).also { it.isAcking = !isBackground }
         // No event reports an expiry, or the end of a mute, in a conversation that is not stored.
         mailbox.isTotalStale = welcome.resumed
         phase = if (welcome.resumed) Phase.REPLAY else Phase.SNAPSHOT
@@ -255,6 +291,7 @@ internal class Session(val context: Context, private val access: Access) {
         recovery.snapshot(link.epoch)
         mailbox.snapshot(snapshot)
         cursor = Cursor(link.epoch, snapshot.at)
+        heldCursor = cursor
         mayResume = true
         link.startAt(snapshot.at)
         phase = Phase.REPLAY
@@ -264,10 +301,12 @@ internal class Session(val context: Context, private val access: Access) {
         val link = link?.takeIf { phase >= Phase.REPLAY } ?: return reconnect("the server sent an event before the snapshot")
         if (frame.first > link.received + 1) return reconnect("an event is missing")
         if (frame.last <= link.received) return
+        link.received = frame.last
+        // A resume in the background repeats what has arrived there.
+        if (frame.last <= (cursor?.useq ?: 0)) return
         val event = frame.event
         outbox.observe(event)
         mailbox.apply(event)
-        link.received = frame.last
         cursor = Cursor(link.epoch, frame.last)
         if (event is Event.Posted) presences.finished(event.conv, event.message.from)
         if (event is Event.Head && !link.hasInline && link.room > 0) {

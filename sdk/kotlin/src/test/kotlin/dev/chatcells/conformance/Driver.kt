@@ -37,6 +37,7 @@ import kotlinx.coroutines.Dispatchers
 import kotlinx.coroutines.flow.first
 import kotlinx.coroutines.launch
 import kotlinx.coroutines.runBlocking
+import kotlinx.coroutines.yield
 import kotlinx.serialization.json.Json
 import kotlinx.serialization.json.JsonArray
 import kotlinx.serialization.json.JsonNull
@@ -71,6 +72,11 @@ private suspend fun handle(request: JsonObject): Any? = with(request) {
     val chat = checkNotNull(opened) { "no client is open" }
     when (op) {
         "ready" -> chat.ready()
+        // The posted change has no result, so this waits for it.
+        "background" -> text("on").toBooleanStrict().let { on ->
+            chat.setBackground(on)
+            while (chat.engine.read { isBackground } != on) yield()
+        }
         "stopped" -> (chat.connection.value as? Connection.Stopped)?.reason
         "queue" -> chat.send(text("conv"), getValue("body"), if ("re" in this) number("re") else null).mid
         "send" -> chat.sendAndWait(text("conv"), getValue("body")).run { objectOf("conv" to conv, "cseq" to cseq) }
