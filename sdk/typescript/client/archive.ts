@@ -202,7 +202,7 @@ export class Archive {
   }
 
   setMembers(id: string, users: readonly string[] | undefined): void {
-    if (users?.join("\n") === this.members(id)?.join("\n")) return;
+    if (users === this.members(id)) return;
     if (users) this.#members.set(id, users);
     else this.#members.delete(id);
     this.#effects.write(`g/${id}`, users);

@@ -5,7 +5,6 @@ import type { Link } from "./link.ts";
 import type { Feature, Refusal } from "./types.ts";
 
 const CALL_TIME_MAX_MS = 30_000;
-const CALLS_MAX = 1000;
 
 export type Command = { readonly t: string } & Readonly<Record<string, unknown>>;
 
@@ -40,9 +39,8 @@ export class Calls {
     return this.#calls.filter((call) => call.isDown).length;
   }
 
-  /** `done` gets an answer or an error. A command of the client itself (`isInternal`) has no time-out, and always finds room. */
+  /** `done` gets an answer or an error. A command of the client itself (`isInternal`) has no time-out. */
   add(command: Command, done: Call["done"], isInternal = false): void {
-    if (!isInternal && this.#calls.length >= CALLS_MAX + this.down) return done(undefined, new Error("too many pending commands"));
     const until = isInternal ? Infinity : this.#clock.now() + CALL_TIME_MAX_MS;
     this.#calls.push({ command, done, until, due: 0, tries: 0, isAsked: false });
   }

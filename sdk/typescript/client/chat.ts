@@ -297,7 +297,7 @@ export class Client implements ChatClient {
     if (!options.discardUnsent && !this.#signOut.result) {
       await this.#waits.drain(timeoutMs);
       const unsent = await this.countUnsent();
-      const message = `not signed out: ${unsent} unsent ${unsent === 1 ? "message" : "messages"} would be lost; pass discardUnsent to continue`;
+      const message = `not signed out: ${unsent} unsent message${unsent === 1 ? "" : "s"} would be lost; pass discardUnsent to continue`;
       if (unsent) throw Object.assign(new Error(message), { unsent });
     }
     if (this.#closing && !this.#signOut.result) throw new Error("the chat was closed");
@@ -358,9 +358,8 @@ export class Client implements ChatClient {
   }
 
   async #online(name: keyof Online, args: readonly unknown[]): Promise<unknown> {
-    if (this.#signOut.result) throw new Error(this.#state.session.signOutMessage("user"));
-    const calls = await this.#load();
-    return (calls[name] as (...args: readonly unknown[]) => unknown)(...args);
+    this.#assertSignedIn();
+    return ((await this.#load())[name] as (...args: readonly unknown[]) => unknown)(...args);
   }
 
   async #load(): Promise<Online> {
@@ -403,13 +402,17 @@ export class Client implements ChatClient {
   }
 
   #envelope(conv: string): Pick<MessageEntry, "mid" | "to" | "ts"> {
-    const { archive, clock, session } = this.#state;
-    if (this.#signOut.result) throw new Error(session.signOutMessage("user"));
+    const { archive, clock } = this.#state;
+    this.#assertSignedIn();
     if (this.#driver.closed) throw new Error("the chat was closed");
     if (typeof conv !== "string") throw new TypeError("conv must be a string");
     // Direct conversations go by their user's name, so that it does not matter when they get their id.
     const known = archive.get(this.#id(conv));
     return { mid: this.#state.mid(), to: known ? nameOf(known) : conv, ts: clock.unix() };
+  }
+
+  #assertSignedIn(): void {
+    if (this.#signOut.result) throw new Error(this.#state.session.signOutMessage("user"));
   }
 
   #id(conv: string): string {

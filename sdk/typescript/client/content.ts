@@ -9,6 +9,8 @@ export interface SendOptions {
    * recipients learn the IDs from the body, by convention `{ files: [{ id, name }] }`.
    */
   readonly files?: readonly string[];
+  /** Any ID that ties messages in the outbox together: if one fails, so do those behind it. It is not sent. */
+  readonly album?: string | undefined;
 }
 
 export interface AbortOptions {

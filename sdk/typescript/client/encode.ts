@@ -9,13 +9,13 @@ const BODY_LEN_MAX = 65_536;
 const COMMAND_LEN_MAX = 130_000;
 
 export interface Encoded {
-  readonly message: Pick<MessageEntry, "body" | "re" | "files" | "uploads">;
+  readonly message: Pick<MessageEntry, "body" | "re" | "album" | "files" | "uploads">;
   /** By local ID. */
   readonly blobs: ReadonlyMap<string, Blob>;
 }
 
 /** Takes each `Blob` out of the body, and leaves a local ID in its place. */
-export function encodeMessage(body: Body, { re, files = [] }: SendOptions, newId: () => string): Encoded {
+export function encodeMessage(body: Body, { re, album, files = [] }: SendOptions, newId: () => string): Encoded {
   if (!Array.isArray(files) || files.some((id) => typeof id !== "string")) throw new TypeError("files must be an array of file IDs");
   const locals = new Map<Blob, string>();
   const text = encodeBody(body, (blob) => {
@@ -27,7 +27,7 @@ export function encodeMessage(body: Body, { re, files = [] }: SendOptions, newId
   if (files.length + locals.size > FILES_MAX) throw tooLarge(`a message has at most ${FILES_MAX} files`);
   const uploads = [...locals].map(([blob, local]) => ({ local, name: (blob as Partial<File>).name ?? "", size: blob.size }));
   return {
-    message: { body: text, re, ...(files.length && { files: [...files] }), ...(uploads.length && { uploads }) },
+    message: { body: text, re, album, ...(files.length && { files: [...files] }), ...(uploads.length && { uploads }) },
     blobs: new Map([...locals].map(([blob, local]) => [local, blob])),
   };
 }

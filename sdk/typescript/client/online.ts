@@ -7,13 +7,15 @@ import type { Command } from "./calls.ts";
 import type { Driver } from "./driver.ts";
 import { download, upload, uploadedTo, uploadQueued } from "./files.ts";
 import type { Answer, Answered } from "./frames.ts";
-import { single, takeOlder } from "./pages.ts";
+import { single, takeOlder, withAllNotices } from "./pages.ts";
 import { isUnused, type Remote, refused } from "./remote.ts";
 import { history, search, thread } from "./search.ts";
 import type { State } from "./state.ts";
 import { Transients } from "./transient.ts";
 import type { AbortOptions, ChatClient, ClientConversation, ClientMessage, ConversationQuery, DeviceRegistration, Download, FoundConversations, HistoryPage, HistoryPosition, Member, Profile, PushOptions, PushSubscriptionData, Refusal, Replies, SearchPage, SearchQuery, UploadedFile, UploadOptions, ViewedRoom } from "./types.ts";
 
+/** The application's commands that wait for an answer, beside those for a cell that is down. */
+const CALLS_MAX = 1000;
 /** The server's limit for one `profiles` command. */
 const PROFILES_MAX = 50;
 /** And for one page. */
@@ -156,7 +158,8 @@ export class Online implements OnlineCalls {
       members.push(...(page.members as Member[]));
       cursor = page.next;
     } while (cursor);
-    archive.setMembers(conv, members.map(({ user }) => user));
+    const users = members.map(({ user }) => user);
+    if (users.join("\n") !== archive.members(conv)?.join("\n")) archive.setMembers(conv, users);
     this.#driver.run();
     return members;
   }
@@ -282,11 +285,19 @@ export class Online implements OnlineCalls {
     await this.#ask({ t: "ping" });
   }
 
+  async #ask<T extends Answer["t"]>(command: Command): Promise<Answered<T>> {
+    const answer: Answer = await this.#request(command);
+    if (answer.t !== "page") return answer as Answered<T>;
+    const fetchBefore = (before: number) => this.#request<"page">({ t: "hist", conv: command.conv, before, limit: before - (answer.msgs[0]?.cseq ?? 0) });
+    return { ...answer, ...(await withAllNotices(answer, fetchBefore)) } as Answer as Answered<T>;
+  }
+
   /** Asks the server, again after a break, until there is an answer or time is up. */
-  #ask<T extends Answer["t"]>(command: Command): Promise<Answered<T>> {
+  #request<T extends Answer["t"]>(command: Command): Promise<Answered<T>> {
     const { session } = this.#state;
     const answer = new Promise<Answered<T>>((resolve, reject) => {
       if (session.isStopped) reject(new Error("the client has stopped"));
+      else if (session.calls.size >= CALLS_MAX + session.calls.down) reject(new Error("too many pending commands"));
       else session.calls.add(command, (answer, error) => (answer ? resolve(answer as Answered<T>) : reject(error)));
     });
     this.#driver.run();

@@ -205,13 +205,18 @@ export class Outbox {
     this.#append({ ...message, mid: uuid(ts), ts });
   }
 
-  /** Withdraws a message that has no outcome yet. Returns whether there was one. */
+  /** Withdraws a message that has no outcome yet, or a change that is not on its way. Returns whether there was one. */
   cancel(mid: string): boolean {
     const entry = this.get(mid);
-    if (!entry || !isMessage(entry) || !isOpen(entry)) return false;
+    if (!entry || !isOpen(entry) || (!isMessage(entry) && this.#flying.has(mid))) return false;
+    const error = Object.assign(new Error("the message was cancelled"), { name: "AbortError" });
+    if (!isMessage(entry)) {
+      this.#fail(entry, error);
+      return true;
+    }
     this.#release(entry);
     this.remove(mid);
-    this.#finish(mid, Object.assign(new Error("the message was cancelled"), { name: "AbortError" }));
+    this.#finish(mid, error);
     const cancelled: Cancelled = { n: entry.n, mid, to: entry.to, ts: this.#clock.unix(), isCancelled: true };
     this.#cancelled.set(mid, cancelled);
     this.#effects.write(entryKey(cancelled), cancelled);
@@ -356,6 +361,7 @@ export class Outbox {
     this.#holds.delete(to);
     this.remove(mid);
     this.#finish(mid, { conv });
+    this.#effects.tell({ kind: "confirmed", mid, created: conv });
   }
 
   /** The server said no to a write or to its upload: for now, or for good. */
@@ -447,21 +453,23 @@ export class Outbox {
     return uploads ? { ...entry, uploads } : entry;
   }
 
-  /** The messages behind a failed guard fail in the same write to the store, so that no restart can send them. */
+  /** The messages behind a failed guard, and the rest of an album, fail in the same write to the store, so that no restart can send them. */
   #fail(entry: Entry, error: Error): void {
     if (isMessage(entry)) {
       this.#land(entry.mid);
       this.#keep({ ...this.#release(entry), error: error.message });
       this.#finish(entry.mid, error);
-      return;
+    } else {
+      this.remove(entry.mid);
+      if (!this.#finish(entry.mid, error)) this.#effects.tell({ kind: "refused", mid: entry.mid, change: this.#describe(entry), error });
     }
-    this.remove(entry.mid);
-    if (!this.#finish(entry.mid, error)) this.#effects.tell({ kind: "refused", mid: entry.mid, change: this.#describe(entry), error });
-    const guard = GUARDS[entry.command.t];
-    if (!guard) return;
+    const guard = !isMessage(entry) && GUARDS[entry.command.t];
     const queue = this.#archive.resolve(entry.to);
     const isBehind = (other: Entry): boolean => other.n > entry.n && isOpen(other) && !this.#flying.has(other.mid) && this.#archive.resolve(other.to) === queue;
-    for (const message of this.messages().filter(isBehind)) this.#fail(message, new Error(`${guard} failed: ${error.message}`, { cause: error }));
+    for (const message of this.messages().filter(isBehind)) {
+      if (guard) this.#fail(message, new Error(`${guard} failed: ${error.message}`, { cause: error }));
+      else if (entry.album && message.album === entry.album) this.#fail(message, error);
+    }
   }
 
   /** Returns whether a caller receives the outcome. */

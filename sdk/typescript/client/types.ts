@@ -47,6 +47,8 @@ export interface ClientMessage {
   readonly exp?: number;
   /** The message that this one answers. */
   readonly re?: number;
+  /** From {@link SendOptions.album}, while it is in the outbox. */
+  readonly album?: string;
   /** How many messages answer this one, wherever they lie in history. Absent if none do. */
   readonly replies?: number;
   /** Who reacted with what: `{"👍": ["alice", "bob"]}`. */
@@ -125,6 +127,8 @@ export type Update =
   | { readonly kind: "pending" }
   /** A change has failed that no call is waiting for, for example one from before a reload. `error` is a {@link Refusal} if the server refused it. */
   | { readonly kind: "refused"; readonly mid: string; readonly change: PendingChange; readonly error: Error }
+  /** The server has made the change that had this `mid` in {@link ChatClient.pendingChanges}. For a new group, `created` is its ID. */
+  | { readonly kind: "confirmed"; readonly mid: string; readonly created: string | undefined }
   /** {@link ChatClient.sendProgress} changed for this message. */
   | { readonly kind: "progress"; readonly mid: string }
   /** Another member or the backend has sent a {@link ChatClient.signal}. `data` is untrusted. */
@@ -319,7 +323,11 @@ export interface ChatClient {
   /** Drops a failed message, or sends it again under a new id. */
   discard(conv: string, mid: string): Promise<void>;
   retry(conv: string, mid: string): Promise<void>;
-  /** Withdraws a message that is `sending`. If the server turns out to have stored it, the client deletes it. False: it is not `sending`. */
+  /**
+   * Withdraws a message that is `sending`. If the server turns out to have stored it, the client deletes it. False: it is not `sending`.
+   *
+   * It also withdraws one of {@link pendingChanges}, which then fails with an `AbortError`. False: the server is about to answer it.
+   */
   cancel(conv: string, mid: string): Promise<boolean>;
   /** The changes that the server has not confirmed, oldest first. The rest of the state does not include them yet. */
   pendingChanges(): readonly PendingChange[];

@@ -121,7 +121,7 @@ export class View {
   }
 
   /** Without its number, also when it has one: what lies before it may still be on its way. */
-  waiting({ mid, body, ts, re, cseq, error }: MessageEntry): Message {
+  waiting({ mid, body, ts, re, album, cseq, error }: MessageEntry): Message {
     return {
       mid,
       from: this.#archive.user ?? "",
@@ -130,6 +130,7 @@ export class View {
       rev: 0,
       deleted: false,
       ...(re && { re }),
+      ...(album && { album }),
       reactions: {},
       state: error ? "failed" : cseq ? "sent" : "sending",
       ...(error && { error }),

@@ -21,6 +21,8 @@ export interface MessageEntry extends Queued {
   /** JSON text: the server compares a repeat byte for byte. */
   readonly body: string;
   readonly re?: number | undefined;
+  /** Messages with the same one fail together. */
+  readonly album?: string | undefined;
   /** Files that the application has uploaded. */
   readonly files?: readonly string[] | undefined;
   /** Files that the outbox uploads. */
@@ -37,6 +39,7 @@ export interface MessageEntry extends Queued {
 export interface ChangeEntry extends Queued {
   /** Without `mid`. Its `conv`, if it has one, can still be `user:NAME`. */
   readonly command: Command;
+  readonly album?: undefined;
   readonly cseq?: undefined;
   readonly error?: undefined;
 }
