@@ -5,6 +5,7 @@
  */
 import { bodyFiles, bodyText } from "../client/bodies.ts";
 import type { Body } from "../client/types.ts";
+import { english, type Translate } from "./translate.ts";
 
 /** An entry of a body's `files`. Other applications may give only `id` and `name`. */
 export interface Attachment {
@@ -68,7 +69,9 @@ export function shortName(name: string): string {
 
 /** Without the invisible characters that reverse text, with which `exe.txt` can be made of `txt.exe`. */
 export function fileName(name: string): string {
-  return name.slice(0, NAME_LEN_MAX).replace(/[\p{Cc}\p{Bidi_Control}]/gu, "") || "file";
+  const visible = name.replace(/[\p{Cc}\p{Bidi_Control}]/gu, "") || "file";
+  // The middle gives way, so that the extension stays.
+  return visible.length > NAME_LEN_MAX ? `${visible.slice(0, NAME_LEN_MAX - NAME_END_LEN - 1)}…${visible.slice(-NAME_END_LEN)}` : visible;
 }
 
 export function attachmentsOf(body: Body): Attachment[] {
@@ -96,13 +99,18 @@ export function textOf(body: Body): string {
 
 /** One line for previews, quotes and notifications, which show no files. */
 export function summaryOf(body: Body): string {
+  return summarize(body, english);
+}
+
+/** {@link summaryOf} in another language. */
+export function summarize(body: Body, t: Translate): string {
   const [text, files] = [textOf(body), attachmentsOf(body)];
   const [first] = files;
   if (first === undefined) return text;
-  if (files.every(isImage)) return `📷 ${text || (files.length === 1 ? "Photo" : `${files.length} photos`)}`;
-  if (files.length === 1 && isVoice(first)) return `🎤 ${text || VOICE_NAME}`;
-  if (files.length === 1 && mediaKind(first) === "video") return `🎬 ${text || "Video"}`;
-  return `📎 ${text || (files.length === 1 ? first.name : `${files.length} files`)}`;
+  if (files.every(isImage)) return `📷 ${text || (files.length === 1 ? t("Photo") : t("{count} photos", { count: files.length }))}`;
+  if (files.length === 1 && isVoice(first)) return `🎤 ${text || t("Voice message")}`;
+  if (files.length === 1 && mediaKind(first) === "video") return `🎬 ${text || t("Video")}`;
+  return `📎 ${text || (files.length === 1 ? first.name : t("{count} files", { count: files.length }))}`;
 }
 
 /** `others` are the remaining fields: the files, or those of the body that is being edited. */

@@ -4,29 +4,43 @@ import { defined } from "./defined.ts";
 /** `text.slice(from, to)` */
 export type Span = readonly [from: number, to: number];
 
-/** Made on first use, because React Native has no `Intl.Segmenter`. */
-let graphemes: Intl.Segmenter | undefined;
+/** A character with its marks, or a run of white space. React Native has no `Intl.Segmenter`. */
+const UNIT = /\s+|\S(?:\p{M}|[\uff9e\uff9f\u1160-\u11ff])*/gu;
+/** The variants that Unicode does not decompose. */
+const PLAIN: Readonly<Record<string, string>> = { "‘": "'", "’": "'", "‚": "'", ʼ: "'", "′": "'", "“": '"', "”": '"', "„": '"', ø: "o", ł: "l", đ: "d", ħ: "h", ς: "σ" };
 
 /** The two forms of sigma count as one, because a letter is lowercased here without its neighbours. */
 export function fold(text: string): string {
   return text.normalize("NFKC").toLowerCase().replaceAll("ς", "σ");
 }
 
-/** Close to how the server's search compares: also without accents and quotation marks. */
+/** As the server's search compares: without differences of case, width, accents, kana, quotation marks, invisible characters and white space. */
 function foldForSearch(text: string): string {
-  return fold(text).normalize("NFD").replace(/[\u0300-\u036f"“”„«»]/g, "").replaceAll("’", "'").toUpperCase();
+  const bare = text.replaceAll("´", "'").normalize("NFKD").replace(/\p{Default_Ignorable_Code_Point}/gu, "").replace(/\p{M}/gu, (mark) => (isAccent(mark) ? "" : mark));
+  const plain = bare.toLowerCase().toUpperCase().toLowerCase().replace(/[^ -~]/gu, (character) => PLAIN[character] ?? character);
+  return plain.replace(/[ァ-ヶヽヾ]/g, (kana) => String.fromCharCode(kana.charCodeAt(0) - 0x60)).replace(/\s+/g, " ").normalize("NFC");
+}
+
+/** The combining classes 10 to 36, and from 200. JavaScript shows a class only by how normalization orders it beside those of 9, 84 and 132. */
+function isAccent(mark: string): boolean {
+  const isAbove = (one: string, other: string): boolean => (one + other).normalize("NFD") !== one + other;
+  return isAbove(mark, "\u0f74") || (isAbove(mark, "\u094d") && isAbove("\u0c55", mark));
+}
+
+/** The terms of a query. White space separates them, except between quotation marks. */
+export function termsOf(query: string): string[] {
+  return query.split(/["“”„]/).flatMap((part, index) => (index % 2 === 1 ? part.trim() : part.split(/\s+/))).filter((term) => term !== "");
 }
 
 /** Where the terms occur, ascending and without overlaps. Folding changes lengths, so each folded unit remembers its origin. */
 export function findTerms(text: string, terms: readonly string[]): Span[] {
   let folded = "";
   const origins: Span[] = [];
-  graphemes ??= new Intl.Segmenter();
-  for (const { segment, index } of graphemes.segment(text)) {
+  for (const { 0: segment, index } of text.matchAll(UNIT)) {
     folded += foldForSearch(segment);
     while (origins.length < folded.length) origins.push([index, index + segment.length]);
   }
-  const spans = terms.map(foldForSearch).flatMap((term) => occurrences(folded, term).map(([from, to]): Span => [defined(origins[from])[0], defined(origins[to - 1])[1]]));
+  const spans = terms.map((term) => foldForSearch(term).replaceAll('"', "")).flatMap((term) => occurrences(folded, term).map(([from, to]): Span => [defined(origins[from])[0], defined(origins[to - 1])[1]]));
   return merged(spans);
 }
 

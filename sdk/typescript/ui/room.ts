@@ -1,5 +1,7 @@
 /** Follows a room for a user interface, which has no use for a rejected promise: it waits for a connection, and shows a refusal as a state. */
 import type { ChatClient, Refusal, RoomState, ViewedRoom } from "../client/types.ts";
+import { MessageSource } from "./message-source.ts";
+import { batched, type Stop } from "./model.ts";
 
 /** The pause before another attempt on a connection that is live. */
 const RETRY_MS = 2000;
@@ -41,4 +43,49 @@ export function followRoom(chat: ChatClient, conv: string, changed: (state: Room
       room?.close();
     },
   };
+}
+
+/** An open room that does not show its history. Only the text tells this refusal from that of a removed user. */
+export function isForMembers({ error }: RoomState): boolean {
+  return error?.message.includes("open history") ?? false;
+}
+
+/** The messages of a room, for a message window. It views the room while the window has a subscriber. */
+export class RoomSource extends MessageSource {
+  room: RoomState = OPENING_ROOM;
+  readonly #chat: ChatClient;
+  #follower: RoomFollower | undefined;
+
+  constructor(chat: ChatClient, conv: string) {
+    super(conv);
+    this.#chat = chat;
+  }
+
+  override get start(): number {
+    return this.room.hasOlder ? (this.messages[0]?.cseq ?? 0) : 0;
+  }
+
+  listen(changed: () => void): Stop {
+    const changedSoon = batched(changed);
+    this.#follower = followRoom(this.#chat, this.place, (room) => {
+      this.room = room;
+      changedSoon();
+    });
+    return this.#follower.close;
+  }
+
+  refresh(): void {
+    this.messages = this.room.messages;
+  }
+
+  override async loadOlder(): Promise<boolean> {
+    const first = this.messages[0];
+    if (!this.room.hasOlder) return false;
+    this.error = await this.#follower?.loadOlder().then(
+      () => undefined,
+      (error: unknown) => error,
+    );
+    this.refresh();
+    return this.messages[0]?.cseq !== first?.cseq;
+  }
 }

@@ -1,6 +1,13 @@
 /** Days and durations. */
+import { english, phrase, type Translate } from "./translate.ts";
 
-const UNITS = [["week", 604_800_000], ["day", 86_400_000], ["hour", 3_600_000], ["minute", 60_000]] as const;
+const UNITS = [
+  [604_800_000, phrase("1 week"), phrase("{count} weeks")],
+  [86_400_000, phrase("1 day"), phrase("{count} days")],
+  [3_600_000, phrase("1 hour"), phrase("{count} hours")],
+  [60_000, phrase("1 minute"), phrase("{count} minutes")],
+  [1_000, phrase("1 second"), phrase("{count} seconds")],
+] as const;
 
 /** A number that is the same for all points in time of one local day, and 1 more for the next day. */
 export function dayNumber(ts: number): number {
@@ -9,8 +16,8 @@ export function dayNumber(ts: number): number {
 }
 
 /** `5 minutes`, `1 day`: in the largest unit that fits. */
-export function duration(ms: number): string {
-  const [unit, length] = UNITS.find(([, length]) => ms % length === 0) ?? ["second", 1_000];
+export function duration(ms: number, t: Translate = english): string {
+  const [length, one, many] = UNITS.find(([length]) => ms % length === 0) ?? UNITS[4];
   const count = Math.round(ms / length);
-  return `${count} ${unit}${count === 1 ? "" : "s"}`;
+  return t(count === 1 ? one : many, { count });
 }
