@@ -14,6 +14,7 @@ import { type Navigation, useStack } from "./routes";
 import { Screen } from "./screens/screen";
 import { ConfirmLink, SignIn } from "./screens/sign-in";
 import { type Phase, Session } from "./session";
+import { useSignOut } from "./sign-out";
 import { renderAudio } from "./voice";
 
 export function App(): ReactElement {
@@ -62,13 +63,13 @@ function follow(url: string, navigation: Navigation): Account | Error | undefine
 }
 
 function Unready({ phase, session, onOpen }: { phase: Extract<Phase, { kind: "loading" | "broken" }>; session: Session; onOpen: Navigation["open"] }): ReactElement {
-  const { strings } = useUi();
+  const [{ strings }, confirmSignOut] = [useUi(), useSignOut(session)];
   if (phase.kind === "loading") return phase.preview ? <Screen title="Chats">{<ConversationPreview preview={phase.preview} onOpen={onOpen} />}</Screen> : <View />;
   return (
     <View style={styles.centre}>
       <Hint>The app cannot open its data. In a browser, close its other tabs. {strings.failure(phase.error)}</Hint>
       <Button label={strings.tryAgain} onPress={() => session.start()} />
-      <Button kind="danger" label="Sign out and delete the data" onPress={() => session.signOut()} />
+      <Button kind="danger" label="Sign out and delete the data" onPress={confirmSignOut} />
     </View>
   );
 }

@@ -11,7 +11,9 @@ const PROTECTION = { keychainAccessible: SecureStore.AFTER_FIRST_UNLOCK_THIS_DEV
 /** The Android emulator reaches its host's loopback interface at this address. */
 export const DEFAULT_SERVER: string = process.env.EXPO_PUBLIC_CHAT_URL ?? (__DEV__ ? `http://${Platform.OS === "android" ? "10.0.2.2" : "127.0.0.1"}:8080` : "");
 
-export async function loadAccount(): Promise<Account | undefined> {
+/** The keychain outlives an uninstall and the database does not, so an account without its database is deleted. */
+export async function loadAccount(database: string): Promise<Account | undefined> {
+  if (Platform.OS === "ios" && !new File(Paths.document, "SQLite", database).exists) await saveAccount(undefined);
   const text = await SecureStore.getItemAsync(KEY, PROTECTION);
   return text === null ? undefined : JSON.parse(text);
 }

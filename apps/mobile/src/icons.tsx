@@ -29,6 +29,6 @@ export function renderIcon(name: IconName, color: string, size: number): ReactEl
 }
 
 /** A button with an icon that the components do not have. */
-export function GlyphButton({ glyph, label, onPress }: { glyph: Glyph; label: string; onPress: () => void }): ReactElement {
-  return <IconButton icon={<Ionicons name={glyph} color={useUi().theme.accent} size={24} />} label={label} onPress={onPress} />;
+export function GlyphButton({ glyph, ...props }: { glyph: Glyph; label: string; disabled?: boolean; onPress: () => void }): ReactElement {
+  return <IconButton icon={<Ionicons name={glyph} color={useUi().theme.accent} size={24} />} {...props} />;
 }

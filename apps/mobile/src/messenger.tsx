@@ -22,7 +22,9 @@ interface Props {
 
 export function Messenger({ session, account, stack, navigation }: Props): ReactElement {
   const [chat, connection, unread, { attempt }] = [useChat(), useConnection(), useUnread(), useUi()];
-  useEffect(() => attempt(setBadge(unread)), [unread, attempt]);
+  // Until the client has caught up, the count is the stored one. On Android, a badge of 0 cancels all notifications.
+  const badge = connection.state === "live" ? unread : undefined;
+  useEffect(() => void (badge !== undefined && attempt(setBadge(badge))), [badge, attempt]);
   // A cluster without a push provider refuses it at every start, and the user can do nothing about that.
   useEffect(() => startPush(chat, (error) => console.warn("failed to register for notifications:", error)), [chat]);
   useEffect(() => watchTaps(account.user, navigation.open), [account, navigation]);

@@ -15,7 +15,7 @@ export function startPush(chat: ChatClient, onError: (error: unknown) => void): 
     stop &&= keepRegistered(chat, { provider: type === "ios" ? "apns" : "fcm", token: data, text: true }, onError);
   };
   const begin = async (): Promise<void> => {
-    // Android asks for permission only once a channel exists.
+    // Android asks for permission only once a channel exists. `defaultChannel` in app.json names it too.
     if (Platform.OS === "android") await Notifications.setNotificationChannelAsync("default", { name: "Messages", importance: Notifications.AndroidImportance.HIGH });
     if ((await Notifications.requestPermissionsAsync()).granted) register(await Notifications.getDevicePushTokenAsync());
   };

@@ -32,7 +32,7 @@ export class Session {
   async start(): Promise<void> {
     try {
       await this.#close();
-      const account = await loadAccount();
+      const account = await loadAccount(DATABASE);
       if (account) return this.#enter(account, await this.#connect(account, (preview) => this.#show({ kind: "loading", preview })));
       // The app may have been killed during a sign-out.
       await this.#erase();
@@ -59,6 +59,11 @@ export class Session {
       if (!current) await this.#erase();
       throw error;
     }
+  }
+
+  /** `undefined`: the store is not open. */
+  async countUnsent(): Promise<number | undefined> {
+    return this.#open?.chat.countUnsent();
   }
 
   /** Discards unsent messages, so warn the user first. */

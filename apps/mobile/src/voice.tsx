@@ -3,7 +3,7 @@ import { IconButton, Label, type OutgoingFile, useUi } from "chatcells/react-nat
 import { type Attachment, isVoice, VOICE_NAME } from "chatcells/ui";
 import * as Audio from "expo-audio";
 import { type ReactElement, useEffect, useRef, useState } from "react";
-import { Platform, StyleSheet, View } from "react-native";
+import { Keyboard, Platform, StyleSheet, View } from "react-native";
 import { discardFile } from "./device";
 import { GlyphButton } from "./icons";
 import { takeFile } from "./pickers";
@@ -11,8 +11,15 @@ import { takeFile } from "./pickers";
 /** About 10 MB. The recorder pauses there. */
 const RECORDING_MAX_MS = 10 * 60_000;
 const TICK_MS = 250;
+/** Each of the recorder's buttons appears where another one was, so it ignores the second half of a double tap. */
+const DOUBLE_TAP_MS = 500;
+/** iOS cannot play WebM, so a browser records AAC too if it can. */
+const AAC = "audio/mp4;codecs=mp4a.40.2";
+const HAS_AAC = Platform.OS !== "web" || !!globalThis.MediaRecorder?.isTypeSupported(AAC);
 /** The name tells other apps that the container has no pictures. */
-const EXTENSION = Platform.OS === "web" ? "weba" : "m4a";
+const EXTENSION = HAS_AAC ? "m4a" : "weba";
+const { HIGH_QUALITY } = Audio.RecordingPresets;
+const PRESET = HAS_AAC ? { ...HIGH_QUALITY, web: { ...HIGH_QUALITY.web, mimeType: AAC } } : HIGH_QUALITY;
 
 type Send = (file: OutgoingFile) => Promise<void>;
 
@@ -20,15 +27,22 @@ export function renderRecorder(send: Send): ReactElement {
   return <Recorder send={send} />;
 }
 
-export function renderAudio(file: Attachment, getUrl: () => Promise<string>): ReactElement {
-  return <Player file={file} getUrl={getUrl} />;
+export function renderAudio(file: Attachment, getUrl: () => Promise<string>, card: ReactElement): ReactElement {
+  return <Player file={file} getUrl={getUrl} card={card} />;
 }
 
+/** While it records, its controls cover the composer, whose draft would replace them. If they go all the same, the microphone stops. */
 function Recorder({ send }: { send: Send }): ReactElement {
-  const { theme, attempt } = useUi();
-  const recorder = Audio.useAudioRecorder(Audio.RecordingPresets.HIGH_QUALITY);
+  const { theme, attempt, notify } = useUi();
+  const recorder = Audio.useAudioRecorder(PRESET);
   const [elapsedMs, setElapsedMs] = useState<number>();
+  const [armedFor, setArmedFor] = useState<boolean>();
   const isRecording = elapsedMs !== undefined;
+  const microphone = useRef<"off" | "on" | "gone">("off");
+  useEffect(() => {
+    const timer = setTimeout(() => setArmedFor(isRecording), DOUBLE_TAP_MS);
+    return () => clearTimeout(timer);
+  }, [isRecording]);
   useEffect(() => {
     if (!isRecording) return;
     const timer = setInterval(() => {
@@ -38,39 +52,67 @@ function Recorder({ send }: { send: Send }): ReactElement {
     }, TICK_MS);
     return () => clearInterval(timer);
   }, [isRecording, recorder]);
+  useEffect(() => {
+    microphone.current = "off";
+    return () => {
+      if (microphone.current === "on") abandon(recorder).catch((error) => console.warn("failed to stop the recorder:", error));
+      microphone.current = "gone";
+    };
+  }, [recorder]);
+  const isGone = (): boolean => microphone.current === "gone";
   const start = async (): Promise<void> => {
-    if (!(await Audio.requestRecordingPermissionsAsync()).granted) throw new Error("Allow the microphone in the system settings first.");
+    if (!(await Audio.requestRecordingPermissionsAsync()).granted) return notify("Allow the microphone in the system settings first.");
+    if (isGone()) return;
+    Keyboard.dismiss();
     await Audio.setAudioModeAsync({ allowsRecording: true, playsInSilentMode: true });
     await recorder.prepareToRecordAsync();
     recorder.record();
+    if (isGone()) return abandon(recorder);
+    microphone.current = "on";
     setElapsedMs(0);
   };
   const stop = async (): Promise<string> => {
+    microphone.current = "off";
     setElapsedMs(undefined);
     await recorder.stop();
+    const { uri } = recorder;
     await Audio.setAudioModeAsync({ allowsRecording: false });
-    if (!recorder.uri) throw new Error("Nothing was recorded.");
-    return recorder.uri;
+    if (!uri) throw new Error("the recorder has made no file");
+    return uri;
   };
   const finish = async (): Promise<void> => {
     const file = await takeFile(await stop(), `${VOICE_NAME}.${EXTENSION}`);
     await send({ id: file, name: file.name, size: file.size, type: "application/octet-stream" });
   };
-  if (!isRecording) return <GlyphButton glyph="mic-outline" label="Record a voice message" onPress={() => attempt(start())} />;
+  const begin = (): void => {
+    setArmedFor(undefined);
+    attempt(start().finally(() => setArmedFor(false)));
+  };
+  const disabled = armedFor !== isRecording;
+  if (!isRecording) return <GlyphButton glyph="mic-outline" label="Record a voice message" disabled={disabled} onPress={begin} />;
   return (
-    <View style={styles.row}>
-      <Label color={theme.danger}>● {clock(elapsedMs / 1000)}</Label>
+    <View style={[StyleSheet.absoluteFill, styles.row, styles.recording, { backgroundColor: theme.background }]}>
       <GlyphButton glyph="trash-outline" label="Discard the recording" onPress={() => attempt(stop().then(discardFile))} />
-      <IconButton icon="send" isFilled label="Send the recording" onPress={() => attempt(finish())} />
+      <Label color={theme.danger}>● {clock(elapsedMs / 1000)}</Label>
+      <IconButton icon="send" isFilled label="Send the recording" disabled={disabled} onPress={() => attempt(finish())} />
     </View>
   );
 }
 
-/** The file is requested when the user first plays it. */
-function Player({ file, getUrl }: { file: Attachment; getUrl: () => Promise<string> }): ReactElement {
+/** For a recorder whose component is gone. iOS and Android stop it when they release it, and a browser does not. */
+async function abandon(recorder: Audio.AudioRecorder): Promise<void> {
+  if (Platform.OS === "web") await recorder.stop().then(() => discardFile(recorder.uri ?? ""));
+  await Audio.setAudioModeAsync({ allowsRecording: false });
+}
+
+/** The file is requested when the user first plays it. If this device cannot play it, `card` offers the file instead. */
+function Player({ file, getUrl, card }: { file: Attachment; getUrl: () => Promise<string>; card: ReactElement }): ReactElement {
   const { theme, attempt } = useUi();
   const player = Audio.useAudioPlayer();
-  const { playing, currentTime, duration } = Audio.useAudioPlayerStatus(player);
+  const { playing, currentTime, duration, error } = Audio.useAudioPlayerStatus(player);
+  // The next status has no error again.
+  const [isFailed, setFailed] = useState(false);
+  if (error && !isFailed) setFailed(true);
   const isLoaded = useRef(false);
   // A browser's recording does not state its length.
   const length = Number.isFinite(duration) ? duration : 0;
@@ -80,6 +122,7 @@ function Player({ file, getUrl }: { file: Attachment; getUrl: () => Promise<stri
     isLoaded.current = true;
     player.play();
   };
+  if (isFailed) return card;
   const name = isVoice(file) ? VOICE_NAME : file.name;
   return (
     <View style={[styles.row, styles.player]}>
@@ -102,6 +145,7 @@ function clock(seconds: number): string {
 
 const styles = StyleSheet.create({
   row: { flexDirection: "row", alignItems: "center", gap: 4 },
+  recording: { justifyContent: "space-between", paddingHorizontal: 8 },
   player: { width: 220, maxWidth: "100%" },
   track: { flex: 1, gap: 4 },
   bar: { height: 3, borderRadius: 2 },

@@ -5,7 +5,7 @@ import { useChat } from "../react/index.ts";
 import { type Attachment, isImage, isImageType, mediaKind } from "../ui/body.ts";
 import { useUi } from "./context.ts";
 import { Hint, Icon, IconButton, Label } from "./controls.tsx";
-import { dataUri } from "./files.ts";
+import { dataUri, uncachedUri } from "./files.ts";
 import { useIsLive } from "./hooks.ts";
 
 const PHOTO_WIDTH = 240;
@@ -29,8 +29,7 @@ export function AttachmentView(props: Props): ReactElement {
     return (await chat.download(conv, file.id)).url;
   };
   if (isImage(file)) return <Photo {...props} />;
-  if (renderAudio && mediaKind(file) === "audio") return <View>{renderAudio(file, getUrl)}</View>;
-  return (
+  const card = (
     <Pressable role="button" onPress={() => attempt(getUrl().then((url) => Linking.openURL(url)))} onLongPress={onLongPress} style={styles.card}>
       <Icon name="file" color={theme.accent} size={30} />
       <View style={styles.shrink}>
@@ -45,6 +44,7 @@ export function AttachmentView(props: Props): ReactElement {
       </View>
     </Pressable>
   );
+  return renderAudio && mediaKind(file) === "audio" ? <View>{renderAudio(file, getUrl, card)}</View> : card;
 }
 
 function Photo({ conv, file, onLongPress }: Props): ReactElement {
@@ -82,7 +82,7 @@ function Picture({ conv, id, resizeMode }: { conv: string; id: string; resizeMod
     if (isLoaded || (!pending && !isLive)) return;
     let isCurrent = true;
     // Decoders recognize the format by the content.
-    const source = pending ? dataUri(pending, "image/jpeg") : chat.download(conv, id).then(({ url, type }) => (isImageType(type) ? url : undefined));
+    const source = pending ? dataUri(pending, "image/jpeg") : chat.download(conv, id).then(({ url, type }) => (isImageType(type) ? uncachedUri(url) : undefined));
     const show = (uri: string | undefined): void => {
       if (!isCurrent) return;
       setFailed(uri === undefined);

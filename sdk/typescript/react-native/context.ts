@@ -1,5 +1,5 @@
 /** What `ChatUi` gives the components below it. */
-import { createContext, type ReactNode, useContext, useSyncExternalStore } from "react";
+import { createContext, type ReactElement, type ReactNode, useContext, useSyncExternalStore } from "react";
 import { useChat } from "../react/index.ts";
 import type { Attachment } from "../ui/body.ts";
 import type { IconName } from "./controls.tsx";
@@ -12,8 +12,8 @@ import type { Theme } from "./theme.ts";
 export interface Extensions {
   /** The default draws a character. */
   readonly renderIcon?: (name: IconName, color: string, size: number) => ReactNode;
-  /** A player for a voice message or another sound. `getUrl` returns a URL that is valid now. The default is a card that opens the file. */
-  readonly renderAudio?: (file: Attachment, getUrl: () => Promise<string>) => ReactNode;
+  /** A player for a voice message or another sound. `getUrl` returns a URL that is valid now. The default is `card`, which opens the file: show it if playback fails. */
+  readonly renderAudio?: (file: Attachment, getUrl: () => Promise<string>, card: ReactElement) => ReactNode;
   /** Without it, messages have no "Copy text". */
   readonly copyText?: (text: string) => Promise<unknown>;
   /** Whether to load a profile's picture from this URL. By default none is loaded, because its host would learn who looks at whom. */

@@ -7,17 +7,14 @@ import type { Account } from "../account";
 import { GlyphButton } from "../icons";
 import type { Navigation } from "../routes";
 import type { Session } from "../session";
+import { useSignOut } from "../sign-out";
 import { Screen } from "./screen";
 
 const AUDIENCES: Record<Audience, string> = { everybody: "Everyone", contacts: "People I chat with", nobody: "No one" };
 
 export function ChatsScreen({ session, account, navigation }: { session: Session; account: Account; navigation: Navigation }): ReactElement {
   const [chat, { showSheet }, nameOf] = [useChat(), useUi(), useNames()];
-  const confirmSignOut = async (): Promise<void> => {
-    const unsent = await chat.countUnsent();
-    const loss = unsent > 0 ? ` ${unsent} unsent ${unsent === 1 ? "message" : "messages"} will be lost.` : "";
-    showSheet({ title: `Signing out removes your chats from this device.${loss}`, actions: [{ label: "Sign out", isDestructive: true, run: () => session.signOut() }] });
-  };
+  const confirmSignOut = useSignOut(session);
   const choosePresence = (): void => {
     const actions = (Object.keys(AUDIENCES) as Audience[]).map((to) => ({ label: AUDIENCES[to], run: () => chat.showPresence(to, QUEUED) }));
     showSheet({ title: `Who sees when you are online: ${AUDIENCES[chat.visibleTo]}`, actions });

@@ -5,6 +5,7 @@ import { ScrollView, StyleSheet } from "react-native";
 import { type Account, accountByName, accountByToken, SERVER_LEN_MAX, TOKEN_LEN_MAX } from "../account";
 import { DEFAULT_SERVER } from "../device";
 import type { Session } from "../session";
+import { useSignOut } from "../sign-out";
 
 const PLAIN = { autoCapitalize: "none", autoCorrect: false } as const;
 
@@ -14,6 +15,7 @@ export function SignIn({ session, reason, renewing }: { session: Session; reason
   const [isByName, setByName] = useState(false);
   const [text, setText] = useState("");
   const { submit, isBusy, failure } = useSignIn(session, () => (isByName ? accountByName : accountByToken)(server, text));
+  const confirmSignOut = useSignOut(session);
   const toggle = (): void => {
     setByName(!isByName);
     setText("");
@@ -25,7 +27,7 @@ export function SignIn({ session, reason, renewing }: { session: Session; reason
       <Field {...PLAIN} label={isByName ? "Your name" : "Token"} secureTextEntry={!isByName} maxLength={TOKEN_LEN_MAX + 1} value={text} onChangeText={setText} onSubmitEditing={submit} />
       <Button label="Sign in" disabled={isBusy || text.trim() === ""} onPress={submit} />
       <Button kind="plain" label={isByName ? "Use a token" : "Use the development sign-in"} onPress={toggle} />
-      {renewing && <Button kind="danger" label="Sign out and delete the messages" disabled={isBusy} onPress={() => session.signOut()} />}
+      {renewing && <Button kind="danger" label="Sign out and delete the messages" disabled={isBusy} onPress={confirmSignOut} />}
     </Form>
   );
 }

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
-import { bodyFiles, bodyMentions } from "../../../../sdk/typescript/client/index.ts";
-import { act, backend, button, field, hold, inspect, message, name, peer, reached, SCREEN, signedIn, tap, until, write } from "./phone.mts";
+import { bodyMentions } from "../../../../sdk/typescript/client/index.ts";
+import { act, attach, backend, button, field, hold, inspect, message, name, peer, reached, received, SCREEN, signedIn, tap, until, write } from "./phone.mts";
 
 test("a direct chat has receipts, typing, presence, replies, reactions, edits and deletions", async (t) => {
   const [alice, bob] = [name("alice"), name("bob")];
@@ -140,29 +140,21 @@ test("photos lose their metadata, and files and voice messages arrive", async (t
   const [{ page, site }, other] = await Promise.all([signedIn(t, alice), peer(t, bob)]);
   const conv = `user:${alice}`;
   await page.goto(`${site.url}#to=${bob}`);
-  const attach = async (source: string, file: { name: string; mimeType: string; buffer: Buffer }): Promise<void> => {
-    const [chooser] = await Promise.all([page.waitForEvent("filechooser"), tap(page, "Attach", source)]);
-    await chooser.setFiles(file);
-  };
-  const received = async (cseq: number, at = 0): Promise<Buffer> => {
-    await until(other, `message ${cseq}`, () => other.messages(conv).length >= cseq);
-    const { url } = await other.download(conv, bodyFiles(other.messages(conv)[cseq - 1]?.body)[at]?.id ?? "");
-    return Buffer.from(await (await fetch(url)).arrayBuffer());
-  };
   const photo = await readFile(new URL("../../../web/tests/media/photo.jpg", import.meta.url));
-  await attach("Photos", { name: "view.jpg", mimeType: "image/jpeg", buffer: photo });
+  await attach(page, "Photos", { name: "view.jpg", mimeType: "image/jpeg", buffer: photo });
   await button(page, "Remove view.jpg").waitFor();
-  await attach("File", { name: "notes.txt", mimeType: "text/plain", buffer: Buffer.from("two litres of water") });
+  await attach(page, "File", { name: "notes.txt", mimeType: "text/plain", buffer: Buffer.from("two litres of water") });
   await button(page, "Remove notes.txt").waitFor();
   await write(page, "From the top");
-  assert.deepEqual([photo.includes("Exif"), (await received(1)).includes("Exif")], [true, false]);
-  assert.equal(String(await received(1, 1)), "two litres of water");
+  assert.deepEqual([photo.includes("Exif"), (await received(other, conv, 1)).includes("Exif")], [true, false]);
+  assert.equal(String(await received(other, conv, 1, 1)), "two litres of water");
   await button(page, "Photo view.jpg").locator('img[src*="/v1/files/"]').waitFor({ state: "attached" });
 
   await tap(page, "Record a voice message");
   await page.getByText("0:01").waitFor();
   await tap(page, "Send the recording");
-  assert.equal((await received(2)).subarray(0, 4).toString("hex"), "1a45dfa3", "a WebM container");
+  const hasAac = await page.evaluate(() => MediaRecorder.isTypeSupported("audio/mp4;codecs=mp4a.40.2"));
+  assert.ok((await received(other, conv, 2)).includes(hasAac ? "mp4a" : "A_OPUS"));
   await button(page, /Delivered$/).nth(1).waitFor();
   await tap(page, "Play Voice message");
   await page.getByRole("log").getByText(/^0:0[01]$/).waitFor();
@@ -171,6 +163,37 @@ test("photos lose their metadata, and files and voice messages arrive", async (t
   await page.getByRole("dialog").locator("img").waitFor({ state: "attached" });
   await tap(page, "Close");
 
-  await attach("File", { name: "big.bin", mimeType: "application/octet-stream", buffer: Buffer.alloc(25 * 1024 * 1024 + 1) });
+  await attach(page, "File", { name: "big.bin", mimeType: "application/octet-stream", buffer: Buffer.alloc(25 * 1024 * 1024 + 1) });
   await page.getByRole("alert").getByText("the limit is 26214400").waitFor();
+});
+
+test("a double tap on Send does not record, the microphone stops with its controls, and a sound that fails is a file", async (t) => {
+  const [alice, bob] = [name("alice"), name("bob")];
+  const [{ page, site }, other] = await Promise.all([signedIn(t, alice), peer(t, bob)]);
+  const tracks = await page.evaluateHandle(() => {
+    const [tracks, { mediaDevices }] = [[] as MediaStreamTrack[], navigator];
+    const open = mediaDevices.getUserMedia.bind(mediaDevices);
+    mediaDevices.getUserMedia = async (constraints) => {
+      const stream = await open(constraints);
+      tracks.push(...stream.getTracks());
+      return stream;
+    };
+    return tracks;
+  });
+  await page.goto(`${site.url}#to=${bob}`);
+  await field(page).fill("once");
+  await button(page, "Send").click({ clickCount: 2, delay: 60 });
+  await reached(page, "once", "Delivered");
+  assert.equal(await tracks.evaluate(({ length }) => length), 0);
+
+  await other.sendAndWait(`user:${alice}`, { files: [{ id: new Blob(["not a sound"]), name: "Voice message.weba" }] });
+  await tap(page, "Play Voice message");
+  await button(page, "Voice message.weba").waitFor();
+
+  await tap(page, "Record a voice message");
+  await page.getByText("0:01").waitFor();
+  await inspect(page, "recording");
+  assert.equal(await tracks.evaluate((tracks) => tracks.at(-1)?.readyState), "live");
+  await tap(page, "Back");
+  await page.waitForFunction((tracks) => tracks.every(({ readyState }) => readyState === "ended"), tracks);
 });

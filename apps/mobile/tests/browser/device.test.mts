@@ -1,10 +1,11 @@
 /** Signing in and out, restarts, outages, and a long conversation. */
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import type { Page } from "playwright-core";
 import { tokenKey } from "../../../../sdk/typescript/tests/cluster.ts";
 import { signToken } from "../../../../sdk/typescript/server/index.ts";
-import { backend, button, cells, field, inspect, message, name, newPhone, peer, reached, signedIn, signIn, tap, token, until, write } from "./phone.mts";
+import { attach, backend, button, cells, field, inspect, message, name, newPhone, peer, reached, received, signedIn, signIn, tap, token, until, write } from "./phone.mts";
 
 /** Everything that the browser stores for the app, byte by byte. */
 function storedText(page: Page): Promise<string> {
@@ -79,8 +80,7 @@ test("the app starts, reads and writes offline, and nothing is lost or repeated 
 
   site.setOffline(true);
   await write(page, "offline 1");
-  const [chooser] = await Promise.all([page.waitForEvent("filechooser"), tap(page, "Attach", "File")]);
-  await chooser.setFiles({ name: "a.txt", mimeType: "text/plain", buffer: Buffer.from("kept") });
+  await attach(page, "File", { name: "a.txt", mimeType: "text/plain", buffer: Buffer.from("kept") });
   await button(page, "Remove a.txt").waitFor();
   await field(page).fill("offline 2");
   await tap(page, "Send");
@@ -108,6 +108,29 @@ test("the app starts, reads and writes offline, and nothing is lost or repeated 
   await message(page, "meanwhile").waitFor();
 });
 
+test("files that were queued for two people reach the right ones after a restart", async (t) => {
+  const [alice, bob, carol] = [name("alice"), name("bob"), name("carol")];
+  const [{ page, site }, ...others] = await Promise.all([signedIn(t, alice), peer(t, bob), peer(t, carol)]);
+  const contents = [bob, carol].map((user) => Buffer.concat([Buffer.from(`only for ${user}`), randomBytes(5000)]).subarray(0, 5000));
+  site.setOffline(true);
+  for (const [at, user] of [bob, carol].entries()) {
+    await page.goto(`${site.url}#to=${user}`);
+    await page.getByRole("heading", { name: user }).waitFor();
+    await attach(page, "File", { name: "a.bin", mimeType: "application/octet-stream", buffer: contents[at] ?? assert.fail() });
+    await button(page, "Remove a.bin").waitFor();
+    await write(page, `for ${user}`);
+    await reached(page, `for ${user}`, "Sending");
+  }
+  // Writes reach the store in order.
+  await field(page).fill("a later draft");
+  while (!(await storedText(page)).includes("a later draft"));
+  await page.reload();
+  await button(page, "New chat").waitFor();
+  site.setOffline(false);
+  await page.evaluate(() => dispatchEvent(new Event("online")));
+  assert.deepEqual(await Promise.all(others.map((other) => received(other, `user:${alice}`, 1))), contents);
+});
+
 test("a new token for an expired one keeps the outbox", async (t) => {
   const [alice, bob] = [name("alice"), name("bob")];
   const [{ page, site }, other] = await Promise.all([signedIn(t, alice), peer(t, bob)]);
@@ -122,6 +145,10 @@ test("a new token for an expired one keeps the outbox", async (t) => {
   site.setOffline(false);
   await page.reload();
   await page.getByText("Your sign-in has expired.").waitFor();
+  await inspect(page, "expired");
+  await tap(page, "Sign out and delete the messages");
+  await page.getByText("1 unsent message will be lost").waitFor();
+  await tap(page, "Cancel");
   await signIn(page, await token(alice));
   await until(other, "it has arrived", () => other.conversations()[0]?.last?.body === "kept");
 });

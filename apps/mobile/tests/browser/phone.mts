@@ -7,12 +7,13 @@ import { join } from "node:path";
 import { after, type TestContext } from "node:test";
 import type axeCore from "axe-core";
 import { chromium, type Locator, type Page } from "playwright-core";
-import { type ChatClient, openClient } from "../../../../sdk/typescript/client/index.ts";
+import { bodyFiles, type ChatClient, openClient } from "../../../../sdk/typescript/client/index.ts";
 import { address, token } from "../../../../sdk/typescript/tests/cluster.ts";
+import { until } from "../../../../sdk/typescript/tests/until.ts";
 import { type Site, serve } from "./site.mts";
 
 export { backend, cells, name, token } from "../../../../sdk/typescript/tests/cluster.ts";
-export { until } from "../../../../sdk/typescript/tests/until.ts";
+export { until };
 
 export const SCREEN = { width: 390, height: 844 };
 const ACTION_TIME_MAX_MS = 20_000;
@@ -79,6 +80,25 @@ export async function tap(page: Page, ...names: readonly (string | RegExp)[]): P
 
 export function hold(target: Locator): Promise<void> {
   return target.click({ delay: LONG_PRESS_MS });
+}
+
+export interface Chosen {
+  readonly name: string;
+  readonly mimeType: string;
+  readonly buffer: Buffer;
+}
+
+/** `source` is an entry of the attach menu. */
+export async function attach(page: Page, source: string, ...files: readonly Chosen[]): Promise<void> {
+  const [chooser] = await Promise.all([page.waitForEvent("filechooser"), tap(page, "Attach", source)]);
+  await chooser.setFiles(files);
+}
+
+/** The bytes of a file of the message with this `cseq`, once it has arrived. */
+export async function received(chat: ChatClient, conv: string, cseq: number, at = 0): Promise<Buffer> {
+  await until(chat, `message ${cseq}`, () => chat.messages(conv).length >= cseq);
+  const { url } = await chat.download(conv, bodyFiles(chat.messages(conv)[cseq - 1]?.body)[at]?.id ?? "");
+  return Buffer.from(await (await fetch(url)).arrayBuffer());
 }
 
 export function field(page: Page): Locator {

@@ -4,8 +4,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, jest, test } from "@jest/globals";
 import { act, configure, fireEvent, render, screen, waitFor } from "@testing-library/react-native";
-import { ChatUi, ChatView, type SqliteDatabase } from "chatcells/react-native";
+import { ChatUi, ChatView, LocalFile, MessageList, type SqliteDatabase } from "chatcells/react-native";
 import * as Notifications from "expo-notifications";
+import { Platform } from "react-native";
 import { App } from "../../src/app";
 import { saveAccount } from "../../src/device";
 import { startPush } from "../../src/notifications";
@@ -41,9 +42,17 @@ jest.mock("expo-notifications", () => {
   };
 });
 jest.mock("expo", () => ({ isRunningInExpoGo: () => false }));
-jest.mock("expo-file-system", () => ({ Paths: { cache: { list: () => [] } } }));
+jest.mock("expo-file-system", () => ({
+  Paths: { cache: { list: () => [] } },
+  File: class {
+    readonly exists: boolean;
+    constructor(...path: string[]) {
+      this.exists = process.getBuiltinModule("node:fs").existsSync(mockPath(path.at(-1) ?? ""));
+    }
+  },
+}));
 jest.mock("expo-network", () => ({ addNetworkStateListener: () => ({ remove() {} }) }));
-jest.mock("expo-audio", () => ({ useAudioRecorder: () => ({}), RecordingPresets: {} }));
+jest.mock("expo-audio", () => ({ useAudioRecorder: () => ({}), RecordingPresets: { HIGH_QUALITY: {} } }));
 jest.mock("expo-clipboard", () => ({}));
 jest.mock("expo-status-bar", () => ({ StatusBar: () => null }));
 jest.mock("expo-document-picker", () => ({}));
@@ -106,13 +115,44 @@ test("with the user's permission, the device's token and each later one are regi
   expect(onError).not.toHaveBeenCalled();
 });
 
+test("a token that has outlived an uninstall is deleted", async () => {
+  const alice = name("alice");
+  await saveAccount({ server: `http://${await address()}/`, user: alice, token: await token(alice) });
+  await render(<App />);
+  await screen.findByLabelText("Token");
+  expect(mockSecrets.size).toBe(0);
+  await screen.unmount();
+});
+
+test("on Android, a received photo never reaches the image loader as a URL, which it would cache", async () => {
+  const [alice, bob] = [name("alice"), name("bob")];
+  const [chat, other] = await Promise.all([open(alice), open(bob)]);
+  const gif = Buffer.from("GIF89a and its pixels");
+  await other.sendAndWait(`user:${alice}`, { files: [{ id: new LocalFile(new Uint8Array(gif).buffer), name: "a.gif" }] });
+  const platform = jest.replaceProperty(Platform, "OS", "android");
+  try {
+    await render(
+      <ChatUi client={chat}>
+        <MessageList conv={`user:${bob}`} />
+      </ChatUi>,
+    );
+    const sources = (): unknown[] => screen.container.queryAll(({ type }) => type === "Image").map(({ props }) => props.source.uri);
+    await waitFor(() => expect(sources()).toEqual([`data:application/octet-stream;base64,${gif.toString("base64")}`]));
+    await screen.unmount();
+  } finally {
+    platform.restore();
+  }
+});
+
 test("the badge follows, a notification opens its conversation, and a sign-out clears both", async () => {
   const [alice, bob] = [name("alice"), name("bob")];
   await saveAccount({ server: `http://${await address()}/`, user: alice, token: await token(alice) });
+  await (await mockOpen("chatcells.db")).closeAsync();
   const other = await open(bob);
   const { conv } = await other.sendAndWait(`user:${alice}`, "Are you there?");
   await render(<App />);
-  await waitFor(() => expect(Notifications.setBadgeCountAsync).toHaveBeenLastCalledWith(1));
+  // Never 0 before that, which would cancel the notifications on Android.
+  await waitFor(() => expect(jest.mocked(Notifications.setBadgeCountAsync).mock.calls).toEqual([[1]]));
   const tapped = jest.mocked(Notifications.addNotificationResponseReceivedListener).mock.lastCall?.[0];
   const tap = (user: string): Promise<void> => act(() => tapped?.({ notification: { request: { content: {}, trigger: { type: "push", payload: { user, conversation: conv } } } } } as never));
   await tap(bob);

@@ -98,21 +98,25 @@ test.each(["foreground", "network"])("the client connects at once when the %s is
   expect(remove).toHaveBeenCalledTimes(1);
 });
 
-test("a registered device gets a push that names its conversation", async () => {
+test("a registered device in the background gets a push that names its conversation", async () => {
   const [alice, bob] = [name("alice"), name("bob")];
+  const subscribe = jest.spyOn(AppState, "addEventListener");
   const phone = await open(alice);
+  const changeState = subscribe.mock.lastCall?.[1];
   const register = jest.spyOn(phone, "registerDevice");
   const onError = jest.fn();
   keepRegistered(phone, { provider: "webhook", token: alice }, onError);
   await phone.ready();
   await register.mock.results[0]?.value;
-  await phone.close();
+  changeState?.("background");
   const { conv } = await (await open(bob)).sendAndWait(`user:${alice}`, "wake up");
   let push: unknown;
   for (const end = Date.now() + 30_000; !push && Date.now() < end; await sleep(200)) {
     push = ((await (await fetch(process.env.CHATCELLS_PUSHES ?? "")).json()) as { token: string }[]).find((one) => one.token === alice);
   }
   expect([conversationOfPush(push, alice), conversationOfPush(push, bob), onError.mock.calls]).toEqual([conv, undefined, []]);
+  changeState?.("active");
+  await until(phone, "the message has arrived", () => phone.messages(conv)[0]?.body === "wake up");
 });
 
 test("a sign-out leaves no byte of the user in the database file", async () => {
