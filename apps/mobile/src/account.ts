@@ -1,5 +1,5 @@
 /** Who signs in to which server. Every value here comes from a form or a link, so each is checked. */
-import { claimsOf, isUserId } from "chatcells/ui";
+import { claimsOf, isUserId, UserError } from "chatcells/ui";
 
 export interface Account {
   /** A base URL with a final slash. */
@@ -17,15 +17,15 @@ const LOCAL_HOST = /^(localhost|\[::1\]|(127\.\d+|10\.\d+|192\.168|172\.(1[6-9]|
 
 export function accountByToken(server: string, text: string): Account {
   const token = text.trim();
-  if (token.length > TOKEN_LEN_MAX) throw new Error(`A token has at most ${TOKEN_LEN_MAX} characters.`);
+  if (token.length > TOKEN_LEN_MAX) throw new UserError(`A token has at most ${TOKEN_LEN_MAX} characters.`);
   const { sub, exp = Infinity } = claimsOf(token);
-  if (typeof sub !== "string" || !isUserId(sub)) throw new Error("This is not a token: it names no user.");
-  if (exp * 1000 <= Date.now()) throw new Error("This token has expired.");
+  if (typeof sub !== "string" || !isUserId(sub)) throw new UserError("This is not a token: it names no user.");
+  if (exp * 1000 <= Date.now()) throw new UserError("This token has expired.");
   return { server: serverOf(server), user: sub, token };
 }
 
 export function accountByName(server: string, name: string): Account {
-  if (!isUserId(name.trim())) throw new Error("Enter a name of at most 128 bytes.");
+  if (!isUserId(name.trim())) throw new UserError("Enter a shorter name.");
   return { server: serverOf(server), user: name.trim() };
 }
 
@@ -36,16 +36,16 @@ export function isSameUser(one: Account, other: Account): boolean {
 export async function developmentToken({ server, user }: Account): Promise<string> {
   const request = { method: "POST", body: JSON.stringify({ user }), signal: AbortSignal.timeout(TOKEN_TIME_MAX_MS) };
   const response = await fetch(`${server}v1/token`, request).catch((cause) => {
-    throw new Error("The server did not answer, or it has no development sign-in for this app. Check the address, or use a token.", { cause });
+    throw new UserError("The server did not answer, or it has no development sign-in for this app. Check the address, or use a token.", {}, { cause });
   });
-  if (!response.ok) throw new Error(`The server refused the development sign-in with status ${response.status}. Use a token.`);
+  if (!response.ok) throw new UserError("The server refused the development sign-in. Use a token.");
   return ((await response.json()) as { token: string }).token;
 }
 
 function serverOf(text: string): string {
   // Plain ASCII and no user name, so that the address cannot pose as another one.
   const [, scheme = "https://", host, port = "", path = ""] = /^(https?:\/\/)?([a-z0-9.-]+|\[[0-9a-f:]+\])(:\d{1,5})?(\/[\w./~-]*)?$/i.exec(text.trim()) ?? [];
-  if (host === undefined || text.length > SERVER_LEN_MAX) throw new Error("Enter the server's address, such as https://chat.example.org.");
-  if (scheme.toLowerCase() === "http://" && !LOCAL_HOST.test(host)) throw new Error("This address must start with https://, or the network could read your token.");
+  if (host === undefined || text.length > SERVER_LEN_MAX) throw new UserError("Enter the server's address, such as https://chat.example.org.");
+  if (scheme.toLowerCase() === "http://" && !LOCAL_HOST.test(host)) throw new UserError("This address must start with https://, or the network could read your token.");
   return `${(scheme + host).toLowerCase()}${port}${path.replace(/\/?$/, "/")}`;
 }

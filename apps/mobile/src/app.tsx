@@ -67,7 +67,7 @@ function Unready({ phase, session, onOpen }: { phase: Extract<Phase, { kind: "lo
   if (phase.kind === "loading") return phase.preview ? <Screen title="Chats">{<ConversationPreview preview={phase.preview} onOpen={onOpen} />}</Screen> : <View />;
   return (
     <View style={styles.centre}>
-      <Hint>The app cannot open its data. In a browser, close its other tabs. {strings.failure(phase.error)}</Hint>
+      <Hint>The app cannot open its data. In a browser, close its other tabs.</Hint>
       <Button label={strings.tryAgain} onPress={() => session.start()} />
       <Button kind="danger" label="Sign out and delete the data" onPress={confirmSignOut} />
     </View>

@@ -22,6 +22,11 @@ export async function saveAccount(account: Account | undefined): Promise<void> {
   await (account ? SecureStore.setItemAsync(KEY, JSON.stringify(account), PROTECTION) : SecureStore.deleteItemAsync(KEY, PROTECTION));
 }
 
+/** The app keeps no history of links. */
+export async function isLinkUsedUp(_account: Account): Promise<boolean> {
+  return false;
+}
+
 /** Pickers, the recorder and the image loader keep their files there. */
 export function clearCache(): void {
   for (const entry of Paths.cache.list()) entry.delete();

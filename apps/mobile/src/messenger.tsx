@@ -6,7 +6,7 @@ import { BackHandler, Keyboard, Platform, StyleSheet, View } from "react-native"
 import type { Account } from "./account";
 import { setBadge, startPush, watchTaps } from "./notifications";
 import { keyOf, type Navigation, type Route } from "./routes";
-import { ChatScreen, ExcerptScreen, SearchScreen, ThreadScreen } from "./screens/chat";
+import { ChatScreen, SearchScreen, ThreadScreen } from "./screens/chat";
 import { ChatsScreen } from "./screens/chats";
 import { GroupScreen } from "./screens/group";
 import { AddMembersScreen, NewChatScreen, NewGroupScreen } from "./screens/people";
@@ -48,9 +48,8 @@ export function Messenger({ session, account, stack, navigation }: Props): React
         <ChatsScreen session={session} account={account} navigation={navigation} />
       </Layer>
       {stack.map((route, at) => (
-        // Covered screens keep their state, but a covered chat would mark its messages as read.
         <Layer key={keyOf(route)} isTop={at === depth - 1}>
-          {(at === depth - 1 || route.screen !== "chat") && screenOf(route, navigation)}
+          {screenOf(route, navigation, at < depth - 1)}
         </Layer>
       ))}
     </>
@@ -65,14 +64,12 @@ function Layer({ isTop, children }: { isTop: boolean; children: ReactNode }): Re
   );
 }
 
-function screenOf(route: Route, navigation: Navigation): ReactElement {
+function screenOf(route: Route, navigation: Navigation, isCovered: boolean): ReactElement {
   switch (route.screen) {
     case "chat":
-      return <ChatScreen {...route} navigation={navigation} />;
+      return <ChatScreen {...route} navigation={navigation} isCovered={isCovered} />;
     case "thread":
       return <ThreadScreen {...route} navigation={navigation} />;
-    case "excerpt":
-      return <ExcerptScreen {...route} navigation={navigation} />;
     case "search":
       return <SearchScreen {...route} navigation={navigation} />;
     case "group":

@@ -2,8 +2,9 @@
 import { useMemo, useState } from "react";
 
 export type Route =
-  | { readonly screen: "chat" | "group" | "add-members"; readonly conv: string }
-  | { readonly screen: "thread" | "excerpt"; readonly conv: string; readonly cseq: number }
+  | { readonly screen: "chat"; readonly conv: string; readonly cseq?: number }
+  | { readonly screen: "group" | "add-members"; readonly conv: string }
+  | { readonly screen: "thread"; readonly conv: string; readonly cseq: number }
   | { readonly screen: "search"; readonly conv?: string }
   | { readonly screen: "new-chat" | "new-group" };
 

@@ -1,6 +1,7 @@
 /** The signed-in user's client and stored data, from the start of the app to a sign-out that removes them. */
 import type { ChatClient } from "chatcells";
 import { openNativeClient, type Preview, type SqliteStore, sqliteStore } from "chatcells/react-native";
+import { UserError } from "chatcells/ui";
 import { addNetworkStateListener } from "expo-network";
 import { deleteDatabaseAsync, openDatabaseAsync } from "expo-sqlite";
 import { type Account, developmentToken, isSameUser } from "./account";
@@ -14,7 +15,7 @@ export type Phase =
   | { readonly kind: "loading"; readonly preview?: Preview }
   | { readonly kind: "out"; readonly reason?: string | undefined }
   | { readonly kind: "in"; readonly account: Account; readonly chat: ChatClient }
-  | { readonly kind: "broken"; readonly error: unknown };
+  | { readonly kind: "broken" };
 
 const REASONS = { user: undefined, revoked: "You were signed out.", banned: "Your account is banned." };
 
@@ -38,7 +39,7 @@ export class Session {
       await this.#erase();
       this.#show({ kind: "out" });
     } catch (error) {
-      this.#show({ kind: "broken", error });
+      this.#fail(error);
     }
   }
 
@@ -46,12 +47,15 @@ export class Session {
   async signIn(account: Account): Promise<void> {
     const current = this.phase.kind === "in" ? this.phase : undefined;
     const isRenewal = current?.chat.connection.state === "stopped" && isSameUser(current.account, account);
-    if (current && !isRenewal) throw new Error(`You are signed in as ${current.account.user}. Sign out first.`);
+    if (current && !isRenewal) throw new UserError("You are signed in as {user}. Sign out first.", { user: current.account.user });
     if (account.token === undefined) await developmentToken(account);
     await this.#close();
     try {
       const chat = await this.#connect(account);
-      await chat.ready({ timeoutMs: SIGN_IN_TIME_MAX_MS });
+      await chat.ready({ timeoutMs: SIGN_IN_TIME_MAX_MS }).catch((cause) => {
+        const refusal = chat.banned ? REASONS.banned : "The server did not accept this sign-in.";
+        throw new UserError(chat.connection.state === "stopped" ? refusal : "The server did not answer. Check the address and your connection.", {}, { cause });
+      });
       await saveAccount(account);
       this.#enter(account, chat);
     } catch (error) {
@@ -78,11 +82,14 @@ export class Session {
       await this.#erase();
       const reason = await clearNotifications({ isRegistered: !result?.pushRemoved }).then(
         () => chat?.signedOut && REASONS[chat.signedOut],
-        (error) => `You are signed out, but this device may still get notifications. Turn them off in the system settings. (${error.message})`,
+        (error) => {
+          console.warn("failed to end the notifications:", error);
+          return "You are signed out, but this device may still get notifications. Turn them off in the system settings.";
+        },
       );
       this.#show({ kind: "out", reason });
     } catch (error) {
-      this.#show({ kind: "broken", error });
+      this.#fail(error);
     }
   }
 
@@ -112,6 +119,11 @@ export class Session {
     await (await openDatabaseAsync(DATABASE)).closeAsync();
     await deleteDatabaseAsync(DATABASE);
     clearCache();
+  }
+
+  #fail(error: unknown): void {
+    console.warn("failed to access the app's data:", error);
+    this.#show({ kind: "broken" });
   }
 
   #show(phase: Phase): void {

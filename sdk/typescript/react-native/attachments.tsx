@@ -1,8 +1,9 @@
 /** The files of a message: photos inline, sounds in the app's player, and all others as cards. */
 import { type ReactElement, useEffect, useState } from "react";
-import { Image, Linking, Pressable, StyleSheet, View } from "react-native";
+import { Image, Linking, Pressable, ScrollView, StyleSheet, View } from "react-native";
 import { useChat } from "../react/index.ts";
 import { type Attachment, isImage, isImageType, mediaKind } from "../ui/body.ts";
+import { UserError } from "../ui/translate.ts";
 import { useUi } from "./context.ts";
 import { Hint, Icon, IconButton, Label } from "./controls.tsx";
 import { dataUri, uncachedUri } from "./files.ts";
@@ -13,6 +14,9 @@ const PHOTO_WIDTH = 240;
 const RATIO_MIN = 0.7;
 const RATIO_MAX = 3;
 const RATIO_USUAL = 4 / 3;
+/** The large view scrolls a photo that is taller than a phone's screen, such as a long screenshot. The size is the sender's claim. */
+const RATIO_SCROLLED = 0.4;
+const RATIO_LARGE_MIN = 0.02;
 
 interface Props {
   readonly conv: string;
@@ -25,7 +29,7 @@ export function AttachmentView(props: Props): ReactElement {
   const [chat, { theme, strings, renderAudio, attempt }] = [useChat(), useUi()];
   // A URL expires, so each use asks for a new one.
   const getUrl = async (): Promise<string> => {
-    if (chat.pendingFile(file.id)) throw new Error(strings.fileNotSent);
+    if (chat.pendingFile(file.id)) throw new UserError(strings.fileNotSent);
     return (await chat.download(conv, file.id)).url;
   };
   if (isImage(file)) return <Photo {...props} />;
@@ -49,10 +53,13 @@ export function AttachmentView(props: Props): ReactElement {
 
 function Photo({ conv, file, onLongPress }: Props): ReactElement {
   const { theme, strings, showOverlay } = useUi();
-  const ratio = file.width && file.height ? Math.min(RATIO_MAX, Math.max(RATIO_MIN, file.width / file.height)) : RATIO_USUAL;
+  const shape = file.width && file.height ? Math.max(RATIO_LARGE_MIN, file.width / file.height) : RATIO_USUAL;
+  const [ratio, isLong] = [Math.min(RATIO_MAX, Math.max(RATIO_MIN, shape)), shape < RATIO_SCROLLED];
   const large = (
-    <View role="dialog" aria-modal aria-label={strings.photo(file.name)} style={styles.large}>
-      <Picture conv={conv} id={file.id} resizeMode="contain" />
+    <View role="dialog" aria-modal aria-label={strings.photo(file.name)} style={{ flex: 1, backgroundColor: theme.field }}>
+      <ScrollView tabIndex={0} contentContainerStyle={isLong ? { aspectRatio: shape } : styles.fill}>
+        <Picture conv={conv} id={file.id} resizeMode="contain" />
+      </ScrollView>
       <View style={styles.close}>
         <IconButton icon="close" isFilled label={strings.close} onPress={() => showOverlay(undefined)} />
       </View>
@@ -99,8 +106,8 @@ function Picture({ conv, id, resizeMode }: { conv: string; id: string; resizeMod
 
 const styles = StyleSheet.create({
   card: { flexDirection: "row", alignItems: "center", gap: 10, minHeight: 48 },
+  fill: { flex: 1, justifyContent: "center" },
   shrink: { flexShrink: 1 },
   photo: { width: PHOTO_WIDTH, maxWidth: "100%", marginVertical: 3, borderRadius: 12, overflow: "hidden", justifyContent: "center" },
-  large: { flex: 1, backgroundColor: "#000000", justifyContent: "center" },
   close: { position: "absolute", top: 12, end: 12 },
 });

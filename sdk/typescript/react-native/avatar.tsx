@@ -1,12 +1,11 @@
 /** The sign of a user or a group. It is decoration: the name stands beside it. */
 import type { ReactElement } from "react";
 import { Image, StyleSheet, Text, View } from "react-native";
-import { useChat } from "../react/index.ts";
+import { useModels } from "../react/index.ts";
 import { initialsOf, tintOf } from "../ui/people.ts";
 import { userOf } from "../ui/place.ts";
 import { useNames, useUi } from "./context.ts";
 import { Icon } from "./controls.tsx";
-import { localOf } from "./local.ts";
 
 export interface AvatarProps {
   /** `user:NAME`, or a group's ID. */
@@ -16,9 +15,9 @@ export interface AvatarProps {
 }
 
 export function Avatar(props: AvatarProps): ReactElement {
-  const [chat, nameOf, { trustsAvatar }] = [useChat(), useNames(), useUi()];
+  const [{ names }, nameOf, { trustsAvatar }] = [useModels(), useNames(), useUi()];
   const user = userOf(props.place);
-  const url = user === undefined ? undefined : localOf(chat).profiles.lookUp(user)?.avatar;
+  const url = user === undefined ? undefined : names.profiles.lookUp(user)?.avatar;
   return <PlainAvatar {...props} name={user === undefined ? "" : nameOf(user)} url={url && trustsAvatar?.(url) ? url : undefined} />;
 }
 

@@ -3,16 +3,16 @@ import { type ReactElement, type ReactNode, useEffect, useMemo, useState } from 
 import { AccessibilityInfo, BackHandler, Keyboard, Platform, StyleSheet, useColorScheme, View } from "react-native";
 import type { ChatClient } from "../client/types.ts";
 import { ChatProvider } from "../react/index.ts";
+import { modelsOf } from "../ui/models.ts";
+import type { ChangeOutcome } from "../ui/waiting-changes.ts";
 import { type Extensions, type Ui, UiContext } from "./context.ts";
 import { Label } from "./controls.tsx";
-import { localOf } from "./local.ts";
+import { useIsActive } from "./hooks.ts";
 import { Sheet } from "./sheet.tsx";
-import { english, type Strings } from "./strings.ts";
+import { english, type Strings, sharedTexts } from "./strings.ts";
 import { darkTheme, lightTheme, type Theme } from "./theme.ts";
 
 const NOTICE_MS = 5000;
-/** No event announces a changed profile. */
-const NAMES_REFRESH_MS = 60_000;
 
 /** Keep `theme`, `strings` and the functions the same between renders: a change renders every message again. */
 export interface ChatUiProps extends Extensions {
@@ -25,25 +25,25 @@ export interface ChatUiProps extends Extensions {
 }
 
 /** Fills its parent. It includes `ChatProvider`, so the hooks of `chatcells/react` work below it. */
-export function ChatUi({ client, theme, strings, children, renderIcon, renderAudio, copyText, trustsAvatar }: ChatUiProps): ReactElement {
+export function ChatUi({ client, theme, strings, children, renderBody, renderIcon, renderAudio, copyText, trustsAvatar }: ChatUiProps): ReactElement {
   const base = useColorScheme() === "dark" ? darkTheme : lightTheme;
   const [overlay, setOverlay] = useState<ReactNode>();
   const [notice, setNotice] = useState<{ text: string }>();
   const ui = useMemo<Ui>(() => {
-    const texts = { ...english, ...strings };
+    const texts = { ...english, ...sharedTexts(strings?.translate ?? english.translate), ...strings };
     const notify = (text: string): void => setNotice({ text });
     const showOverlay = (content: ReactNode): void => {
       if (content) Keyboard.dismiss();
       setOverlay(content);
     };
     return {
-      ...{ renderIcon, renderAudio, copyText, trustsAvatar, notify, showOverlay },
+      ...{ renderBody, renderIcon, renderAudio, copyText, trustsAvatar, notify, showOverlay },
       theme: { ...base, ...theme },
       strings: texts,
       showSheet: (content) => showOverlay(<Sheet key={content.title} {...content} />),
       attempt: (work) => void work.catch((error) => notify(texts.failure(error))),
     };
-  }, [base, theme, strings, renderIcon, renderAudio, copyText, trustsAvatar]);
+  }, [base, theme, strings, renderBody, renderIcon, renderAudio, copyText, trustsAvatar]);
 
   useEffect(() => {
     if (!notice) return;
@@ -62,16 +62,13 @@ export function ChatUi({ client, theme, strings, children, renderIcon, renderAud
     return () => back.remove();
   }, [overlay]);
 
-  useEffect(() => client?.listen((update) => update.kind === "refused" && ui.notify(ui.strings.failure(update.error))), [client, ui]);
+  useEffect(() => client && modelsOf(client).changes.onOutcome((outcome) => announce(outcome, modelsOf(client).names.state.nameOf, ui)), [client, ui]);
 
-  useEffect(() => {
-    if (!client) return;
-    const timer = setInterval(() => localOf(client).refresh(), NAMES_REFRESH_MS);
-    return () => {
-      clearInterval(timer);
-      setOverlay(undefined);
-    };
-  }, [client]);
+  // Timers stand still in the background, so "Today" may be over.
+  const isActive = useIsActive();
+  useEffect(() => void (isActive && client && modelsOf(client).names.refresh()), [client, isActive]);
+
+  useEffect(() => client && (() => setOverlay(undefined)), [client]);
 
   // Not a `Modal`: iOS cannot present a picker while one is closing.
   const content = (
@@ -90,7 +87,13 @@ export function ChatUi({ client, theme, strings, children, renderIcon, renderAud
   return <UiContext.Provider value={ui}>{client ? <ChatProvider client={client}>{content}</ChatProvider> : content}</UiContext.Provider>;
 }
 
+function announce(outcome: ChangeOutcome, nameOf: (user: string) => string, { strings, notify }: Ui): void {
+  if (outcome.kind === "left-out") notify(strings.leftOut(outcome.users.map(nameOf)));
+  else if (outcome.kind === "failed") notify(strings.changeFailed(outcome.change, nameOf));
+  else if (outcome.change.command.t === "report") notify(strings.reported);
+}
+
 const styles = StyleSheet.create({
   fill: { flex: 1 },
-  notice: { position: "absolute", start: 16, end: 16, bottom: 80, padding: 14, borderRadius: 12, pointerEvents: "none" },
+  notice: { position: "absolute", start: 16, end: 16, top: 66, padding: 14, borderRadius: 12, pointerEvents: "none" },
 });

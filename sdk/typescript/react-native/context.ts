@@ -1,15 +1,17 @@
 /** What `ChatUi` gives the components below it. */
-import { createContext, type ReactElement, type ReactNode, useContext, useSyncExternalStore } from "react";
-import { useChat } from "../react/index.ts";
+import { createContext, type ReactElement, type ReactNode, useContext } from "react";
+import type { ClientMessage } from "../client/types.ts";
+import { useNames as useNamesState } from "../react/index.ts";
 import type { Attachment } from "../ui/body.ts";
 import type { IconName } from "./controls.tsx";
-import { localOf } from "./local.ts";
 import type { SheetContent } from "./sheet.tsx";
 import type { Strings } from "./strings.ts";
 import type { Theme } from "./theme.ts";
 
-/** The parts that need a native module, which the app chooses. Each has a plain substitute. */
+/** The parts that the app chooses, such as those that need a native module. Each has a plain substitute. */
 export interface Extensions {
+  /** Draws a message's text, or a body of the app's own. `undefined` leaves it to the default. The body comes from another user: check it. */
+  readonly renderBody?: (message: ClientMessage) => ReactNode;
   /** The default draws a character. */
   readonly renderIcon?: (name: IconName, color: string, size: number) => ReactNode;
   /** A player for a voice message or another sound. `getUrl` returns a URL that is valid now. The default is `card`, which opens the file: show it if playback fails. */
@@ -41,8 +43,7 @@ export function useUi(): Ui {
   return ui;
 }
 
-/** Returns a function that gives a user's name, or the ID while the name is unknown. The component renders again when a name arrives. */
+/** Returns a function that gives a user's name, or the ID while the name is unknown. The component renders again when a name arrives, and once a minute. */
 export function useNames(): (user: string) => string {
-  const local = localOf(useChat());
-  return useSyncExternalStore(local.subscribe, () => local.nameOf);
+  return useNamesState().nameOf;
 }

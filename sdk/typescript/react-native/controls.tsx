@@ -1,6 +1,6 @@
 /** The small themed parts of which the components, and an app's own screens, are made. */
 import type { ReactElement, ReactNode, Ref } from "react";
-import { Pressable, StyleSheet, Text, TextInput, type TextInputInstance, type TextInputProps, type TextProps, View } from "react-native";
+import { ActivityIndicator, Pressable, StyleSheet, Text, TextInput, type TextInputInstance, type TextInputProps, type TextProps, View } from "react-native";
 import { useUi } from "./context.ts";
 
 const GLYPHS = {
@@ -109,6 +109,18 @@ export function Hint({ children }: { children: ReactNode }): ReactElement {
     <Label color={useUi().theme.muted} scale={0.9} style={styles.hint}>
       {children}
     </Label>
+  );
+}
+
+/** The end of a list that loads page by page. */
+export function LoadStatus({ isLoading, error, onRetry }: { isLoading: boolean; error: unknown; onRetry?: (() => void) | undefined }): ReactElement | null {
+  const { theme, strings } = useUi();
+  if (error === undefined) return isLoading ? <ActivityIndicator aria-label={strings.loading} color={theme.accent} style={styles.hint} /> : null;
+  return (
+    <View>
+      <Hint>{strings.failure(error)}</Hint>
+      {onRetry && <Button kind="plain" label={strings.tryAgain} onPress={onRetry} />}
+    </View>
   );
 }
 

@@ -1,34 +1,25 @@
 /** The user's conversations, with filters. A long press on one opens its menu. */
-import { memo, type ReactElement, useEffect, useMemo, useState } from "react";
+import { memo, type ReactElement, useState } from "react";
 import { FlatList, Pressable, StyleSheet, View } from "react-native";
-import type { ClientConversation, ConversationQuery } from "../client/types.ts";
-import { useChat, useConversations, usePresence, useTyping } from "../react/index.ts";
+import type { ClientConversation } from "../client/types.ts";
+import { useChat, useChatList, usePresence, useTyping } from "../react/index.ts";
 import { faceOf, placeOf } from "../ui/place.ts";
 import { Avatar, PlainAvatar } from "./avatar.tsx";
 import { useUi } from "./context.ts";
-import { Hint, Label } from "./controls.tsx";
+import { Hint, Label, LoadStatus } from "./controls.tsx";
 import { conversationActions } from "./conversation-menu.ts";
 import { ConversationRow } from "./conversation-row.tsx";
-import { usePager, useVoice } from "./hooks.ts";
-import { PagerStatus } from "./pager-status.tsx";
+import { useFill, useIsLive, useVoice } from "./hooks.ts";
 import type { Preview } from "./preview.ts";
-import { Unsent } from "./unsent.tsx";
+import { WaitingChanges } from "./waiting-changes.tsx";
 import { titleOf } from "./words.ts";
 
-/** `query` finds the matches that are not loaded yet. */
-const FILTERS = {
-  all: { keeps: (one) => !one.archived },
-  unread: { keeps: (one) => !one.archived && (one.unread > 0 || !!one.marked), query: { unread: true, archived: false } },
-  groups: { keeps: (one) => !one.archived && one.kind === "group", query: { kind: "group", archived: false } },
-  archived: { keeps: (one) => !!one.archived, query: { archived: true } },
-} satisfies Record<string, { keeps: (conversation: ClientConversation) => boolean; query?: ConversationQuery }>;
+const FILTERS = ["all", "unread", "groups", "archived"] as const;
 
-type Filter = keyof typeof FILTERS;
+type Filter = (typeof FILTERS)[number];
 
 /** In screens. Each mounted row watches a user's presence, and a client watches at most 200. */
 const WINDOW_SIZE = 5;
-/** A shorter list cannot be scrolled to its end, so it loads more by itself. */
-const ROWS_MIN = 20;
 
 export interface ConversationListProps {
   /** Receives `user:NAME`, or a group's ID. */
@@ -36,35 +27,27 @@ export interface ConversationListProps {
 }
 
 export function ConversationList({ onOpen }: ConversationListProps): ReactElement {
-  const [chat, all, { strings }] = [useChat(), useConversations(), useUi()];
+  const [[{ chats, archived, archivedUnread, archivedMentions, isComplete, error }, list], { strings }, isLive] = [useChatList(), useUi(), useIsLive()];
   const [filter, setFilter] = useState<Filter>("all");
-  const shown = useMemo(() => all.filter(FILTERS[filter].keeps), [all, filter]);
-  const load = useMemo(() => {
-    let cursor: string | undefined;
-    return async (): Promise<boolean> => {
-      if (filter === "all" || !chat.features.includes("views")) return chat.loadConversations();
-      cursor = (await chat.findConversations({ ...FILTERS[filter].query, cursor, limit: 50 })).next ?? undefined;
-      return cursor !== undefined;
-    };
-  }, [chat, filter]);
-  const pager = usePager(load);
-  const { loadMore, error } = pager;
-  const isShort = shown.length < ROWS_MIN;
-  useEffect(() => void (isShort && error === undefined && loadMore()), [isShort, error, loadMore]);
+  const choose = (next: Filter): void => {
+    setFilter(next);
+    list.setFilter({ isUnreadOnly: next === "unread" });
+  };
+  const isLoading = isLive && !isComplete;
   return (
     <View style={styles.fill}>
-      <Filters chosen={filter} onChoose={setFilter} />
+      <Filters chosen={filter} onChoose={choose} archivedNote={[archivedMentions > 0 && "@", archivedUnread].filter(Boolean).join(" ")} />
       <FlatList
+        {...useFill(() => list.loadMore())}
         key={filter}
-        data={shown}
+        data={filter === "archived" ? archived : chats.filter(({ kind }) => filter !== "groups" || kind === "group")}
         keyExtractor={placeOf}
         renderItem={({ item }) => <Row conversation={item} onOpen={onOpen} />}
         windowSize={WINDOW_SIZE}
-        onEndReached={loadMore}
-        ListEmptyComponent={pager.state === "loading" ? undefined : <Hint>{strings.noConversations}</Hint>}
-        ListFooterComponent={<PagerStatus pager={pager} />}
+        ListEmptyComponent={isLoading ? undefined : <Hint>{strings.noConversations}</Hint>}
+        ListFooterComponent={<LoadStatus isLoading={isLoading} error={error} onRetry={() => choose(filter)} />}
       />
-      <Unsent />
+      <WaitingChanges />
     </View>
   );
 }
@@ -101,11 +84,12 @@ const Row = memo(function Row({ conversation, onOpen }: ConversationListProps & 
   );
 });
 
-function Filters({ chosen, onChoose }: { chosen: Filter; onChoose?: (filter: Filter) => void }): ReactElement {
+/** `archivedNote` counts what is unread there. */
+function Filters({ chosen, onChoose, archivedNote }: { chosen: Filter; archivedNote?: string; onChoose?: (filter: Filter) => void }): ReactElement {
   const { theme, strings } = useUi();
   return (
     <View role="tablist" style={styles.filters}>
-      {(Object.keys(FILTERS) as Filter[]).map((filter) => (
+      {FILTERS.map((filter) => (
         <Pressable
           key={filter}
           role="tab"
@@ -116,7 +100,7 @@ function Filters({ chosen, onChoose }: { chosen: Filter; onChoose?: (filter: Fil
           style={[styles.filter, { backgroundColor: filter === chosen ? theme.accent : theme.field }]}
         >
           <Label scale={0.88} bold color={filter === chosen ? theme.onAccent : theme.muted}>
-            {strings.filters[filter]}
+            {filter === "archived" && archivedNote ? `${strings.filters[filter]} ${archivedNote}` : strings.filters[filter]}
           </Label>
         </Pressable>
       ))}
@@ -126,6 +110,6 @@ function Filters({ chosen, onChoose }: { chosen: Filter; onChoose?: (filter: Fil
 
 const styles = StyleSheet.create({
   fill: { flex: 1 },
-  filters: { flexDirection: "row", flexWrap: "wrap", gap: 8, paddingHorizontal: 16, paddingVertical: 8 },
-  filter: { minHeight: 34, paddingHorizontal: 14, borderRadius: 17, justifyContent: "center" },
+  filters: { flexDirection: "row", flexWrap: "wrap", gap: 6, paddingHorizontal: 16, paddingVertical: 8 },
+  filter: { minHeight: 34, paddingHorizontal: 12, borderRadius: 17, justifyContent: "center" },
 });

@@ -1,7 +1,7 @@
 /** What a user can do with any conversation: mute, archive and mark it. */
 import type { ChatClient, ClientConversation } from "../client/types.ts";
 import { isMuted } from "../ui/people.ts";
-import { QUEUED } from "./hooks.ts";
+import { QUEUED } from "../ui/waiting-changes.ts";
 import type { SheetContent } from "./sheet.tsx";
 import type { Strings } from "./strings.ts";
 

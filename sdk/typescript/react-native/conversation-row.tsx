@@ -1,7 +1,7 @@
 /** One conversation in a list. It needs no client, so the preview uses it too. */
 import type { ReactElement, ReactNode } from "react";
 import { Pressable, StyleSheet, View } from "react-native";
-import type { ClientConversation } from "../client/types.ts";
+import type { ShownConversation } from "../ui/change-effects.ts";
 import { isMuted, isOwn } from "../ui/people.ts";
 import { useUi } from "./context.ts";
 import { Icon, Label } from "./controls.tsx";
@@ -11,7 +11,7 @@ import { lineOf, signedLineOf, titleOf, type Voice } from "./words.ts";
 const COUNT_SHOWN_MAX = 99;
 
 export interface ConversationRowProps {
-  readonly conversation: ClientConversation;
+  readonly conversation: ShownConversation;
   readonly voice: Voice;
   readonly avatar: ReactNode;
   readonly typing?: readonly string[];
@@ -44,6 +44,7 @@ export function ConversationRow({ conversation, voice, avatar, typing = [], onPr
           <Label bold numberOfLines={1} style={styles.fill}>
             {title}
           </Label>
+          {conversation.waiting && <Icon name="sending" color={theme.muted} size={16} label={strings.waiting} />}
           {muted && <Icon name="muted" color={theme.muted} size={16} label={strings.muted} />}
           <Label scale={0.8} color={count && !muted ? theme.accent : theme.muted}>
             {time}

@@ -1,7 +1,7 @@
 /** A conversation's avatar and name for a header, above who is typing, the other user's presence, or the number of members. */
 import type { ReactElement } from "react";
 import { View } from "react-native";
-import { useConversation, usePresence, useTyping } from "../react/index.ts";
+import { usePresence, useShownConversation, useTyping } from "../react/index.ts";
 import { faceOf } from "../ui/place.ts";
 import { Avatar } from "./avatar.tsx";
 import { useUi } from "./context.ts";
@@ -11,7 +11,7 @@ import { dayName, timeOfDay } from "./time.ts";
 import { titleOf } from "./words.ts";
 
 export function ConversationTitle({ conv }: { conv: string }): ReactElement {
-  const [{ theme, strings }, voice, conversation, { users }] = [useUi(), useVoice(), useConversation(conv), useTyping(conv)];
+  const [{ theme, strings }, voice, conversation, { users }] = [useUi(), useVoice(), useShownConversation(conv), useTyping(conv)];
   const presence = usePresence(conversation?.with ?? conversation?.other);
   const describe = (): string => {
     if (users.length > 0) return strings.typing(users.map(voice.nameOf));

@@ -1,5 +1,6 @@
 /** Files to send. React Native's `Blob` cannot be made of bytes, so a subclass holds them. */
 import { Platform } from "react-native";
+import { oversizeError } from "../ui/failure.ts";
 
 /** The server's default `files.sizeMax`. A file is held in memory until it is sent. */
 const FILE_LEN_MAX = 25 * 1024 * 1024;
@@ -28,7 +29,7 @@ export class LocalFile extends Blob {
 export async function fileFromUri(uri: string, name: string, sizeMax: number = FILE_LEN_MAX): Promise<LocalFile> {
   if (!/^(file|content|blob|data):/i.test(uri)) throw new TypeError("uri must start with file:, content:, blob: or data:");
   const blob = await readBlob(uri, name);
-  if (blob.size > sizeMax) throw new RangeError(`the file ${name} has ${blob.size} bytes; the limit is ${sizeMax}`);
+  if (blob.size > sizeMax) throw oversizeError(blob.size, sizeMax);
   return new LocalFile(await new Response(blob).arrayBuffer(), name);
 }
 

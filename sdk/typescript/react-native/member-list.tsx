@@ -1,13 +1,13 @@
 /** The members of a group. Each has a menu with what the user's role allows. */
-import { type ReactElement, useMemo } from "react";
+import type { ReactElement } from "react";
 import { FlatList } from "react-native";
 import type { Member } from "../client/types.ts";
-import { useChat, usePresence } from "../react/index.ts";
+import { useChat, useConversation, usePresence, useRoster } from "../react/index.ts";
 import { may, outranks } from "../ui/permissions.ts";
 import { directWith } from "../ui/place.ts";
+import { QUEUED } from "../ui/waiting-changes.ts";
 import { useNames, useUi } from "./context.ts";
 import { Hint } from "./controls.tsx";
-import { QUEUED, useMembers } from "./hooks.ts";
 import { PersonRow } from "./person-row.tsx";
 
 const ORDER: readonly Member["role"][] = ["owner", "admin", "member"];
@@ -23,8 +23,11 @@ export interface MemberListProps {
 }
 
 export function MemberList({ conv, onOpen, header }: MemberListProps): ReactElement {
-  const [chat, { strings }, members] = [useChat(), useUi(), useMembers(conv)];
-  const sorted = useMemo(() => [...members].sort((a, b) => ORDER.indexOf(a.role) - ORDER.indexOf(b.role)), [members]);
+  const [chat, { strings }, { members }] = [useChat(), useUi(), useRoster(conv)];
+  const isAllowed = useConversation(conv) !== undefined && may(chat, conv, "listMembers");
+  // Offline, they are the stored ones, without roles.
+  const known = members ?? (isAllowed ? (chat.knownMembers(conv) ?? []) : []).map((user): Member => ({ user, role: "member" }));
+  const sorted = ORDER.flatMap((role) => known.filter((member) => member.role === role));
   return (
     <FlatList
       data={sorted}
@@ -33,7 +36,7 @@ export function MemberList({ conv, onOpen, header }: MemberListProps): ReactElem
       windowSize={WINDOW_SIZE}
       keyboardShouldPersistTaps="handled"
       ListHeaderComponent={header}
-      ListEmptyComponent={may(chat, conv, "listMembers") ? undefined : <Hint>{strings.membersHidden}</Hint>}
+      ListEmptyComponent={isAllowed ? undefined : <Hint>{strings.membersHidden}</Hint>}
     />
   );
 }

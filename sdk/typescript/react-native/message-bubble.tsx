@@ -4,43 +4,46 @@ import { ActivityIndicator, Pressable, StyleSheet, View } from "react-native";
 import { bodyMentions } from "../client/bodies.ts";
 import { hasReacted } from "../client/reactions.ts";
 import type { ClientMessage } from "../client/types.ts";
-import { useChat } from "../react/index.ts";
+import { useChat, useModels } from "../react/index.ts";
 import { attachmentsOf, textOf } from "../ui/body.ts";
+import type { ShownMessage } from "../ui/change-effects.ts";
 import { isOwn, tintOf } from "../ui/people.ts";
 import { reactionTotals } from "../ui/reactions.ts";
+import { QUEUED } from "../ui/waiting-changes.ts";
 import { AttachmentView } from "./attachments.tsx";
 import { useUi } from "./context.ts";
 import { Icon, Label } from "./controls.tsx";
-import { QUEUED, useVoice } from "./hooks.ts";
+import { useVoice } from "./hooks.ts";
 import { LinkPreviewCard } from "./link-preview.tsx";
-import { type MessageHandlers, messageMenu } from "./message-menu.tsx";
+import { type MessageContext, messageMenu } from "./message-menu.tsx";
 import { RichText } from "./rich-text.tsx";
 import { timeOfDay } from "./time.ts";
 import { lineOf, senderOf, signedLineOf } from "./words.ts";
 
-export interface MessageBubbleProps extends MessageHandlers {
-  readonly conv: string;
-  readonly message: ClientMessage;
+export interface MessageBubbleProps extends MessageContext {
+  readonly message: ShownMessage;
   /** It starts a run of one sender's messages. */
   readonly isFirst: boolean;
   readonly isInGroup: boolean;
-  /** The message that it answers. `null`: that one is not loaded. */
-  readonly quoted?: ClientMessage | null | undefined;
-  readonly isMarked?: boolean;
+  /** The message that it answers, if that one is loaded. */
+  readonly quoted: ClientMessage | undefined;
+  readonly isMarked: boolean;
+  readonly onJump: (cseq: number) => void;
 }
 
 export const MessageBubble = memo(function MessageBubble(props: MessageBubbleProps): ReactElement {
-  const { conv, message, isFirst, isInGroup, quoted, isMarked, onOpenThread } = props;
-  const [chat, ui, voice] = [useChat(), useUi(), useVoice()];
+  const { conv, message, thread, isRoom, isFirst, isInGroup, quoted, isMarked, onJump, onOpenThread } = props;
+  const [models, ui, voice] = [useModels(), useUi(), useVoice()];
   const { theme, strings } = ui;
-  const { body, deleted, lost, cseq, re, replies, state, streaming, meta } = message;
-  const isMine = isOwn(message, chat.user);
+  const { body, deleted, lost, cseq, re, replies, state, streaming, meta, waiting } = message;
+  const isMine = isOwn(message, voice.user);
   const [text, files] = deleted ? ["", []] : [textOf(body), attachmentsOf(body)];
   const sender = !lost && senderOf(message, voice);
   const clock = timeOfDay(message.ts, strings);
-  const time = (message.rev > 0 && !deleted && !message.streamed ? `${strings.edited} ` : "") + (lost ? strings.approximately(clock) : clock);
+  const time = (waiting ? `${strings.waiting} ` : "") + (message.rev > 0 && !deleted && !message.streamed ? `${strings.edited} ` : "") + (lost ? strings.approximately(clock) : clock);
   const details = [strings.messageActions, sender, time, streaming && strings.streaming, message.exp && strings.disappears, isMine && strings.states[state]];
-  const openMenu = (): void => ui.showSheet(messageMenu(chat, ui, conv, message, props));
+  const openMenu = (): void => ui.showSheet(messageMenu(models, ui, props));
+  const custom = deleted ? undefined : ui.renderBody?.(message);
   const look = { backgroundColor: isMine ? theme.ownBubble : theme.bubble, borderRadius: theme.radius };
   return (
     <View testID="message" style={[styles.row, { alignItems: isMine ? "flex-end" : "flex-start", paddingTop: isFirst ? 8 : 2 }]}>
@@ -50,8 +53,8 @@ export const MessageBubble = memo(function MessageBubble(props: MessageBubblePro
             {sender}
           </Label>
         )}
-        {quoted !== undefined && re !== undefined && !deleted && (
-          <Pressable role="button" disabled={!onOpenThread} onPress={() => onOpenThread?.(re)} onLongPress={openMenu} style={[styles.quote, { borderColor: theme.accent }]}>
+        {re !== undefined && re !== thread && !deleted && (
+          <Pressable role="button" onPress={() => onJump(re)} onLongPress={openMenu} style={[styles.quote, { borderColor: theme.accent }]}>
             <Label scale={0.85} numberOfLines={2} color={theme.muted}>
               {quoted ? signedLineOf(quoted, voice) : strings.earlierMessage}
             </Label>
@@ -69,7 +72,7 @@ export const MessageBubble = memo(function MessageBubble(props: MessageBubblePro
                 {lineOf(message, strings)}
               </Label>
             )}
-            {text !== "" && <RichText text={text} mentioned={bodyMentions(body).flatMap((user) => [user, voice.nameOf(user)])} />}
+            {custom !== undefined ? custom : text !== "" && <RichText text={text} mentioned={bodyMentions(body).flatMap((user) => [user, voice.nameOf(user)])} />}
           </View>
           <Pressable role="button" aria-label={details.filter(Boolean).join(", ")} hitSlop={12} onPress={openMenu} onLongPress={openMenu} style={styles.details}>
             {streaming && <ActivityIndicator aria-label={strings.streaming} size={14} color={theme.accent} />}
@@ -94,12 +97,12 @@ export const MessageBubble = memo(function MessageBubble(props: MessageBubblePro
           </Pressable>
         )}
       </Pressable>
-      {cseq !== undefined && <Reactions conv={conv} cseq={cseq} message={message} />}
+      {cseq !== undefined && <Reactions conv={conv} cseq={cseq} message={message} disabled={isRoom} />}
     </View>
   );
 });
 
-function Reactions({ conv, cseq, message }: { conv: string; cseq: number; message: ClientMessage }): ReactElement | null {
+function Reactions({ conv, cseq, message, disabled }: { conv: string; cseq: number; message: ClientMessage; disabled: boolean | undefined }): ReactElement | null {
   const [chat, { theme, strings, attempt }] = [useChat(), useUi()];
   const reactions = reactionTotals(message);
   if (reactions.length === 0) return null;
@@ -109,7 +112,7 @@ function Reactions({ conv, cseq, message }: { conv: string; cseq: number; messag
         const isMine = hasReacted(message, chat.user ?? "", key);
         const look = { backgroundColor: isMine ? theme.ownBubble : theme.bubble, borderColor: isMine ? theme.accent : theme.line };
         return (
-          <Pressable key={key} role="checkbox" aria-checked={isMine} hitSlop={8} onPress={() => attempt(chat.react(conv, cseq, key, !isMine, QUEUED))} style={[styles.reaction, look]}>
+          <Pressable key={key} role="checkbox" aria-checked={isMine} disabled={disabled} hitSlop={8} onPress={() => attempt(chat.react(conv, cseq, key, !isMine, QUEUED))} style={[styles.reaction, look]}>
             <Label scale={0.85} numberOfLines={1}>
               {strings.reaction(key, count)}
             </Label>

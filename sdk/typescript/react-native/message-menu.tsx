@@ -1,17 +1,23 @@
 /** The menu of a message. It offers only what the server would allow. */
-import type { ReactElement } from "react";
+import { type ReactElement, useState } from "react";
 import { Pressable, Text, View } from "react-native";
 import { hasReacted } from "../client/reactions.ts";
-import type { ChatClient, ClientMessage, ReportReason } from "../client/types.ts";
+import type { ClientMessage, ReportReason } from "../client/types.ts";
+import { useChat } from "../react/index.ts";
+import { forAlbum } from "../ui/album.ts";
 import { isReadable, textOf } from "../ui/body.ts";
+import type { ChatModels } from "../ui/models.ts";
 import { isOwn } from "../ui/people.ts";
 import { may, restrictionOf, sendRestrictionOf } from "../ui/permissions.ts";
-import type { Ui } from "./context.ts";
-import { QUEUED } from "./hooks.ts";
-import type { SheetContent } from "./sheet.tsx";
+import { QUEUED } from "../ui/waiting-changes.ts";
+import { type Ui, useUi } from "./context.ts";
+import { Field } from "./controls.tsx";
+import { Sheet, type SheetContent } from "./sheet.tsx";
 import { lineOf } from "./words.ts";
 
 const REACTIONS = ["👍", "❤️", "😂", "😮", "😢", "🙏"];
+/** The server's limit. */
+const COMMENT_LEN_MAX = 1000;
 
 /** The menu has an entry for each function that is given. Keep them the same between renders. */
 export interface MessageHandlers {
@@ -20,21 +26,32 @@ export interface MessageHandlers {
   readonly onOpenThread?: ((cseq: number) => void) | undefined;
 }
 
-export function messageMenu(chat: ChatClient, ui: Ui, conv: string, message: ClientMessage, handlers: MessageHandlers): SheetContent {
+/** A message where it is shown. */
+export interface MessageContext extends MessageHandlers {
+  readonly conv: string;
+  readonly message: ClientMessage;
+  /** The first message of the thread that shows it. */
+  readonly thread: number | undefined;
+  /** The user only views the conversation. */
+  readonly isRoom: boolean | undefined;
+}
+
+export function messageMenu(models: ChatModels, ui: Ui, { conv, message, thread, isRoom, onReply, onEdit, onOpenThread }: MessageContext): SheetContent {
+  const { chat } = models;
   const { strings, copyText, showSheet } = ui;
-  const { cseq, mid = "", deleted, body, state } = message;
+  const { cseq, deleted, body, state } = message;
   const title = lineOf(message, strings);
   const copy = copyText && !deleted && textOf(body) !== "" && { label: strings.copy, run: () => copyText(textOf(body)) };
   if (cseq === undefined) {
     const actions = [
       copy,
-      state === "failed" && { label: strings.retry, run: () => chat.retry(conv, mid) },
-      state === "failed" && { label: strings.discard, isDestructive: true, run: () => chat.discard(conv, mid) },
-      state === "sending" && { label: strings.cancelSending, isDestructive: true, run: () => chat.cancel(conv, mid) },
+      state === "failed" && { label: strings.retry, run: () => forAlbum(chat, conv, message, "retry") },
+      state === "failed" && { label: strings.discard, isDestructive: true, run: () => forAlbum(chat, conv, message, "discard") },
+      state === "sending" && { label: strings.cancelSending, isDestructive: true, run: () => models.draft(conv, thread).unsend(message).then((isDone) => isDone || ui.notify(strings.tooLate)) },
     ];
     return { title, actions };
   }
-  const { onReply, onEdit, onOpenThread } = handlers;
+  if (isRoom) return { title, actions: [copy] };
   const isMine = isOwn(message, chat.user);
   const canReact = !deleted && restrictionOf(chat, conv) === undefined;
   const canWrite = canReact && sendRestrictionOf(chat, conv) === undefined;
@@ -42,10 +59,6 @@ export function messageMenu(chat: ChatClient, ui: Ui, conv: string, message: Cli
     { label: strings.deleteForMe, isDestructive: true, run: () => chat.hide(conv, cseq, QUEUED) },
     !deleted && (isMine || may(chat, conv, "deleteOthers")) && { label: strings.deleteForAll, isDestructive: true, run: () => chat.delete(conv, cseq, QUEUED) },
   ];
-  const reports = Object.entries(strings.reportReasons).map(([reason, label]) => ({
-    label,
-    run: () => chat.report(conv, cseq, reason as ReportReason, QUEUED).then(() => ui.notify(strings.reported)),
-  }));
   const react = (key: string): void => {
     ui.showOverlay(undefined);
     ui.attempt(chat.react(conv, cseq, key, !hasReacted(message, chat.user ?? "", key), QUEUED));
@@ -55,10 +68,20 @@ export function messageMenu(chat: ChatClient, ui: Ui, conv: string, message: Cli
     onOpenThread && { label: strings.openThread, run: () => onOpenThread(message.re ?? cseq) },
     copy,
     canWrite && isMine && isReadable(body) && onEdit && { label: strings.edit, run: () => onEdit(message) },
-    !deleted && !isMine && chat.features.includes("reports") && { label: strings.report, run: () => showSheet({ title: strings.report, actions: reports }) },
+    !deleted && !isMine && chat.features.includes("reports") && { label: strings.report, run: () => ui.showOverlay(<Report conv={conv} cseq={cseq} />) },
     { label: strings.delete, isDestructive: true, run: () => showSheet({ title, actions: deletions }) },
   ];
   return { title, actions, header: canReact && <Reactions labelOf={strings.reactWith} onChoose={react} /> };
+}
+
+/** `ChatUi` says when the server has the report. */
+function Report({ conv, cseq }: { conv: string; cseq: number }): ReactElement {
+  const [chat, { strings }] = [useChat(), useUi()];
+  const [text, setText] = useState("");
+  const comment = text.trim() || undefined;
+  const actions = Object.entries(strings.reportReasons).map(([reason, label]) => ({ label, run: () => chat.report(conv, cseq, reason as ReportReason, { ...QUEUED, comment }) }));
+  const field = <Field label={strings.reportComment} multiline maxLength={COMMENT_LEN_MAX} value={text} onChangeText={setText} style={{ marginHorizontal: 16, marginBottom: 8, maxHeight: 120 }} />;
+  return <Sheet title={strings.report} header={field} hasInput={comment !== undefined} actions={actions} />;
 }
 
 function Reactions({ labelOf, onChoose }: { labelOf: (key: string) => string; onChoose: (key: string) => void }): ReactElement {

@@ -1,18 +1,15 @@
 /** Searches the messages of one conversation, or of all, while the user types. */
-import { type ReactElement, useEffect, useMemo, useState } from "react";
-import { FlatList, Pressable, StyleSheet, View } from "react-native";
+import { type ReactElement, useState } from "react";
+import { FlatList, Pressable, StyleSheet, Text, View } from "react-native";
 import type { FoundMessage } from "../client/types.ts";
-import { useChat, useConversation } from "../react/index.ts";
+import { useConversation, useSearch } from "../react/index.ts";
+import { cut } from "../ui/highlight.ts";
+import type { MessageSearch as Search, SearchResult } from "../ui/search.ts";
 import { useUi } from "./context.ts";
-import { Field, Hint, Label } from "./controls.tsx";
-import { useIsLive, usePager, useVoice } from "./hooks.ts";
-import { PagerStatus } from "./pager-status.tsx";
+import { Field, Hint, Label, LoadStatus } from "./controls.tsx";
+import { useFill, useIsLive, useVoice } from "./hooks.ts";
 import { briefly } from "./time.ts";
-import { signedLineOf, titleOf } from "./words.ts";
-
-const TYPING_PAUSE_MS = 300;
-/** At four bytes a character, it fits the server's 256 bytes. */
-const QUERY_LEN_MAX = 64;
+import { senderOf, titleOf } from "./words.ts";
 
 export interface MessageSearchProps {
   /** By default, all conversations are searched. */
@@ -21,64 +18,42 @@ export interface MessageSearchProps {
 }
 
 export function MessageSearch({ conv, onOpen }: MessageSearchProps): ReactElement {
-  const { strings } = useUi();
-  const [text, setText] = useState("");
   const [query, setQuery] = useState("");
-  useEffect(() => {
-    const timer = setTimeout(() => setQuery(text.trim()), TYPING_PAUSE_MS);
-    return () => clearTimeout(timer);
-  }, [text]);
+  const [{ strings }, isLive, [{ results, isSearching, hasMore, isIncomplete, error }, search]] = [useUi(), useIsLive(), useSearch(query, conv)];
+  const isDone = query.trim() !== "" && !isSearching && !hasMore && error === undefined;
   return (
     <View style={styles.fill}>
-      <Field label={strings.search} value={text} onChangeText={setText} maxLength={QUERY_LEN_MAX} autoFocus returnKeyType="search" style={styles.field} />
-      {!useIsLive() && <Hint>{strings.searchOffline}</Hint>}
-      {query !== "" && <Results key={`${conv} ${query}`} conv={conv} query={query} onOpen={onOpen} />}
+      <Field label={strings.search} value={query} onChangeText={setQuery} autoFocus returnKeyType="search" style={styles.field} />
+      {!isLive && <Hint>{strings.searchOffline}</Hint>}
+      <FlatList
+        {...useFill(() => error === undefined && search.loadMore())}
+        data={results}
+        keyExtractor={({ place, cseq }) => `${place} ${cseq}`}
+        renderItem={({ item }) => <Result {...item} search={search} onOpen={onOpen} />}
+        keyboardShouldPersistTaps="handled"
+        ListEmptyComponent={isDone ? <Hint>{strings.noResults}</Hint> : undefined}
+        ListFooterComponent={
+          <>
+            <LoadStatus isLoading={isSearching && isLive} error={error} onRetry={hasMore ? () => search.loadMore() : undefined} />
+            {isIncomplete && <Hint>{strings.resultsIncomplete}</Hint>}
+          </>
+        }
+      />
     </View>
   );
 }
 
-function Results({ conv, query, onOpen }: MessageSearchProps & { query: string }): ReactElement {
-  const [chat, { strings }] = [useChat(), useUi()];
-  const [found, setFound] = useState<readonly FoundMessage[]>([]);
-  const [isIncomplete, setIncomplete] = useState(false);
-  const load = useMemo(() => {
-    let cursor: string | undefined;
-    return async (): Promise<boolean> => {
-      const { messages, next, incomplete } = await chat.search({ conv, q: query, cursor });
-      // A result can be in a conversation that is not listed yet.
-      await Promise.all([...new Set(messages.map((one) => one.conv))].map((id) => chat.conversation(id) ?? chat.loadConversation(id)));
-      cursor = next ?? undefined;
-      setFound((before) => [...before, ...messages]);
-      if (incomplete) setIncomplete(true);
-      return next !== null;
-    };
-  }, [chat, conv, query]);
-  const pager = usePager(load);
-  const { loadMore, error } = pager;
-  const isEmpty = found.length === 0;
-  useEffect(() => void (isEmpty && error === undefined && loadMore()), [isEmpty, error, loadMore]);
-  return (
-    <FlatList
-      data={found}
-      keyExtractor={({ conv, cseq }) => `${conv} ${cseq}`}
-      renderItem={({ item }) => <Result message={item} onOpen={onOpen} />}
-      keyboardShouldPersistTaps="handled"
-      onEndReached={loadMore}
-      ListEmptyComponent={pager.state === "done" ? <Hint>{strings.noResults}</Hint> : undefined}
-      ListFooterComponent={
-        <>
-          <PagerStatus pager={pager} />
-          {isIncomplete && <Hint>{strings.resultsIncomplete}</Hint>}
-        </>
-      }
-    />
+function Result({ place, cseq, message, search, onOpen }: SearchResult & Pick<MessageSearchProps, "onOpen"> & { search: Search }): ReactElement {
+  const [{ theme, strings }, voice, conversation] = [useUi(), useVoice(), useConversation(place)];
+  const { text, spans } = search.excerpt(message, strings.translate);
+  let key = 0;
+  const mark = (match: string): ReactElement => (
+    <Text key={key++} testID="match" style={{ color: theme.text, fontWeight: "600" }}>
+      {match}
+    </Text>
   );
-}
-
-function Result({ message, onOpen }: Pick<MessageSearchProps, "onOpen"> & { message: FoundMessage }): ReactElement {
-  const [{ theme, strings }, voice, conversation] = [useUi(), useVoice(), useConversation(message.conv)];
   return (
-    <Pressable role="button" onPress={() => onOpen(message)} style={({ pressed }) => [styles.result, pressed && { backgroundColor: theme.field }]}>
+    <Pressable role="button" onPress={() => onOpen({ ...message, cseq, conv: conversation?.id ?? place })} style={({ pressed }) => [styles.result, pressed && { backgroundColor: theme.field }]}>
       <View style={styles.head}>
         <Label bold numberOfLines={1} style={styles.fill}>
           {titleOf(conversation, voice)}
@@ -88,7 +63,7 @@ function Result({ message, onOpen }: Pick<MessageSearchProps, "onOpen"> & { mess
         </Label>
       </View>
       <Label scale={0.92} color={theme.muted} numberOfLines={2}>
-        {signedLineOf(message, voice)}
+        {senderOf(message, voice)}: {cut<ReactElement | string>(text, spans, mark, (plain) => [plain])}
       </Label>
     </Pressable>
   );

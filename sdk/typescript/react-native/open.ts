@@ -7,9 +7,11 @@ import { State } from "../client/state.ts";
 import { tokenProvider } from "../client/token.ts";
 import { endpoint, transport } from "../client/transport.ts";
 import type { ChatClient, ClientOptions, Store } from "../client/types.ts";
+import { modelsOf } from "../ui/models.ts";
+import type { Names } from "../ui/names.ts";
 import { LocalFile } from "./files.ts";
-import { Local, locals } from "./local.ts";
 import { type Preview, previewOf, topOf } from "./preview.ts";
+import { uiStorage } from "./storage.ts";
 
 export interface NativeClientOptions extends Omit<ClientOptions, "urls" | "store" | "database"> {
   /** The cluster's base URLs, such as `https://chat.example.org`, which are tried in turn. */
@@ -22,8 +24,6 @@ export interface NativeClientOptions extends Omit<ClientOptions, "urls" | "store
   readonly onPreview?: (preview: Preview) => void;
 }
 
-/** Starts the keys of {@link Local}, among those of the client. */
-const LOCAL = "a/";
 const PREVIEW = "preview";
 
 /** Loads the stored state, and connects in the background. */
@@ -46,9 +46,8 @@ export async function openNativeClient(options: NativeClientOptions): Promise<Ch
     const stops: (() => void)[] = [() => store.close()];
     const around = { store, prefix, connect: transport(options, () => state.archive.user), token: provider };
     const chat = new NativeClient(state, around, { owner, slot: undefined, isPersistent: true, end: () => stops.map((stop) => stop()) });
-    const values = new Map(entries.flatMap(([key, value]) => (key.startsWith(LOCAL) ? [[key.slice(LOCAL.length), value] as const] : [])));
-    state.local = new Local(chat, values, (key, value) => chat.change(() => state.effects.write(LOCAL + key, value)));
-    locals.set(chat, state.local);
+    const save = (key: string, value: unknown): void => chat.change(() => state.effects.write(key, value));
+    state.names = modelsOf(chat, () => uiStorage(entries, save, () => chat.durable())).names;
     const wake = (): void => chat.change(() => state.session.wake());
     // A web build gets no push notifications in the place of its connection.
     const follow = (status: string | null | undefined): void => chat.setBackground(status === "background" && Platform.OS !== "web");
@@ -70,22 +69,26 @@ class NativeClient extends Client {
     work();
     this.driver.runSoon();
   }
+
+  durable(): Promise<void> {
+    return this.driver.durable();
+  }
 }
 
 class NativeState extends State {
-  local: Local | undefined;
+  names: Names | undefined;
   /** What the stored preview was made of. */
   #basis: readonly unknown[] = [];
 
   /** The preview is written together with what it shows, so it never has a message that was deleted. */
   override changes(): ReturnType<State["changes"]> {
-    if (this.local && this.effects.writes.size > 0) this.#writePreview(this.local.nameOf);
+    if (this.names && this.effects.writes.size > 0) this.#writePreview(this.names.state.nameOf);
     // The driver reads a file with this method, which React Native's own `Blob` lacks.
     for (const value of this.effects.writes.values()) if (value instanceof Blob) value.arrayBuffer ??= () => new Response(value).arrayBuffer();
     return super.changes();
   }
 
-  #writePreview(nameOf: Local["nameOf"]): void {
+  #writePreview(nameOf: (user: string) => string): void {
     const top = topOf(this.view.conversations());
     const basis = [nameOf, ...top];
     if (basis.length === this.#basis.length && basis.every((part, at) => part === this.#basis[at])) return;

@@ -1,11 +1,10 @@
 /** Finds users among those whom this device knows, or takes an exact ID. The server has no directory of users. */
-import { type ReactElement, useMemo, useState } from "react";
+import type { ReactElement } from "react";
 import { FlatList, Pressable, StyleSheet, View } from "react-native";
-import { useChat } from "../react/index.ts";
-import { bestFirst, isUserId } from "../ui/people-match.ts";
+import { useModels, usePeoplePicker, useRoster } from "../react/index.ts";
+import type { Choice } from "../ui/people-picker.ts";
 import { useNames, useUi } from "./context.ts";
 import { Field, Icon, Label } from "./controls.tsx";
-import { localOf } from "./local.ts";
 import { PersonRow } from "./person-row.tsx";
 
 /** The server's limit, in bytes. */
@@ -16,22 +15,17 @@ export interface PeoplePickerProps {
   /** They are shown above the field, and not offered again. */
   readonly chosen?: readonly string[];
   readonly onRemove?: (user: string) => void;
+  /** The members of this group are not offered. */
+  readonly group?: string | undefined;
 }
 
-export function PeoplePicker({ onPick, chosen = [], onRemove }: PeoplePickerProps): ReactElement {
-  const [chat, { theme, strings }, nameOf] = [useChat(), useUi(), useNames()];
-  const [text, setText] = useState("");
-  const known = useMemo(() => {
-    const contacts = chat.conversations().flatMap(({ id, with: other, last }) => other ?? [...(chat.knownMembers(id) ?? []), ...(last && !last.system ? [last.from] : [])]);
-    return [...new Set([...contacts, ...localOf(chat).profiles.namedUsers()])].filter((user) => user !== chat.user).map((user) => ({ user, name: nameOf(user) }));
-  }, [chat, nameOf]);
-  const query = text.trim();
-  const matches = (query === "" ? known : bestFirst(query, known)).map(({ user }) => user);
-  // The server accepts any ID, so a typing mistake would reach a stranger: this one comes last, and says what it is.
-  const isUnknown = isUserId(query) && !matches.includes(query);
-  const offered = [...matches, ...(isUnknown ? [query] : [])].filter((user) => !chosen.includes(user));
+export function PeoplePicker({ onPick, chosen = [], onRemove, group }: PeoplePickerProps): ReactElement {
+  const [models, { theme, strings }, nameOf, [{ query, choices }, picker]] = [useModels(), useUi(), useNames(), usePeoplePicker(group)];
+  const { members = [] } = useRoster(group ?? "", group !== undefined);
+  const taken = new Set([models.chat.user, ...chosen, ...members.map(({ user }) => user)]);
+  const offered: Choice[] = (query.trim() === "" ? models.knownPeople() : choices).filter(({ user }) => !taken.has(user));
   const pick = (user: string): void => {
-    setText("");
+    picker.setQuery("");
     onPick(user);
   };
   return (
@@ -45,13 +39,13 @@ export function PeoplePicker({ onPick, chosen = [], onRemove }: PeoplePickerProp
             <Icon name="close" color={theme.muted} size={16} />
           </Pressable>
         ))}
-        <Field label={strings.findPeople} value={text} onChangeText={setText} maxLength={USER_LEN_MAX} autoCapitalize="none" autoCorrect={false} style={styles.field} />
+        <Field label={strings.findPeople} value={query} onChangeText={(text) => picker.setQuery(text)} maxLength={USER_LEN_MAX} autoCapitalize="none" autoCorrect={false} style={styles.field} />
       </View>
       <FlatList
         data={offered}
-        keyExtractor={(user) => user}
+        keyExtractor={({ user }) => user}
         keyboardShouldPersistTaps="handled"
-        renderItem={({ item }) => <PersonRow user={item} note={isUnknown && item === query ? strings.unknownUser : undefined} onPress={() => pick(item)} />}
+        renderItem={({ item }) => <PersonRow user={item.user} note={item.isUnknown && strings.unknownUser} onPress={() => pick(item.user)} />}
       />
     </View>
   );

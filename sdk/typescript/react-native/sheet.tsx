@@ -14,11 +14,13 @@ export interface SheetAction {
 export interface SheetContent {
   readonly title: string;
   readonly header?: ReactNode;
+  /** The header has the user's input, so a tap beside the sheet does not close it. */
+  readonly hasInput?: boolean;
   /** `false` and `undefined` are left out. */
   readonly actions: readonly (SheetAction | false | undefined)[];
 }
 
-export function Sheet({ title, header, actions }: SheetContent): ReactElement {
+export function Sheet({ title, header, hasInput, actions }: SheetContent): ReactElement {
   const { theme, strings, showOverlay, attempt } = useUi();
   const close = (): void => showOverlay(undefined);
   const choose = async ({ run }: SheetAction): Promise<void> => {
@@ -27,13 +29,13 @@ export function Sheet({ title, header, actions }: SheetContent): ReactElement {
   };
   return (
     <View style={styles.backdrop} role="dialog" aria-modal aria-label={title} onAccessibilityEscape={close}>
-      <Pressable style={styles.outside} aria-hidden tabIndex={-1} onPress={close} />
+      <Pressable style={styles.outside} aria-hidden tabIndex={-1} onPress={hasInput ? undefined : close} />
       <View style={[styles.sheet, { backgroundColor: theme.background }]}>
         <Label color={theme.muted} scale={0.9} numberOfLines={4} style={styles.title}>
           {title}
         </Label>
         {header}
-        <ScrollView>
+        <ScrollView keyboardShouldPersistTaps="handled">
           {actions.map(
             (action) =>
               action && (

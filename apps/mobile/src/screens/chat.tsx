@@ -1,8 +1,9 @@
-/** The screens that show messages: a conversation, a thread, the search, and the place of a search result. */
-import { useChat, useConversation } from "chatcells/react";
-import { Button, ChatView, ConversationTitle, conversationActions, Excerpt, Hint, IconButton, MessageSearch, QUEUED, Thread, useUi } from "chatcells/react-native";
+/** The screens that show messages: a conversation, a thread and the search. */
+import type { ClientConversation } from "chatcells";
+import { useChat, useShownConversation } from "chatcells/react";
+import { ChatView, ConversationTitle, conversationActions, IconButton, MessageSearch, QUEUED, Thread, useUi } from "chatcells/react-native";
 import { duration, may, otherOf, placeOf } from "chatcells/ui";
-import { type ReactElement, useCallback, useEffect, useState } from "react";
+import { type ReactElement, useCallback } from "react";
 import { SOURCES } from "../pickers";
 import type { Navigation } from "../routes";
 import { renderRecorder } from "../voice";
@@ -15,21 +16,19 @@ interface Props {
   readonly navigation: Navigation;
 }
 
-export function ChatScreen({ conv, navigation }: Props): ReactElement {
-  const [chat, { strings, showSheet, attempt }, conversation] = [useChat(), useUi(), useConversation(conv)];
-  // A direct chat with a key is not listed until its first message.
-  const [isNew, setNew] = useState(false);
-  useEffect(() => void (conversation && setNew(false)), [conversation]);
-  // A notification or a link can name one that is not listed yet.
-  useEffect(() => void (chat.conversation(conv) || attempt(chat.loadOlder(conv).then(() => setNew(!chat.conversation(conv))))), [chat, conv, attempt]);
+export function ChatScreen({ conv, cseq, isCovered, navigation }: Props & { cseq?: number; isCovered: boolean }): ReactElement {
+  const conversation = useShownConversation(conv);
   const openThread = useCallback((cseq: number) => navigation.push({ screen: "thread", conv, cseq }), [navigation, conv]);
-  if (!conversation) {
-    return (
-      <Screen title="Chat" onBack={navigation.back}>
-        {isNew ? <ChatView conv={conv} sources={SOURCES} renderIdle={renderRecorder} /> : <Hint>This chat is not available.</Hint>}
-      </Screen>
-    );
-  }
+  // A notification or a link can name a room, or a chat that is not listed yet.
+  return (
+    <Screen title={conversation ? <ConversationTitle conv={conv} /> : "Chat"} onBack={navigation.back} actions={conversation && <Options conversation={conversation} navigation={navigation} />}>
+      <ChatView conv={conv} cseq={cseq} isCovered={isCovered} onOpenThread={openThread} sources={SOURCES} renderIdle={renderRecorder} />
+    </Screen>
+  );
+}
+
+function Options({ conversation, navigation }: { conversation: ClientConversation; navigation: Navigation }): ReactElement {
+  const [chat, { strings, showSheet }, conv] = [useChat(), useUi(), placeOf(conversation)];
   const { kind, blocked, timer } = conversation;
   const other = otherOf(chat, conv);
   const nameOf = (ms: number): string => (ms === 0 ? "Off" : duration(ms));
@@ -41,12 +40,7 @@ export function ChatScreen({ conv, navigation }: Props): ReactElement {
     ...conversationActions(chat, conversation, strings),
     other !== undefined && other !== chat.user && !blocked && { label: "Block", isDestructive: true, run: () => chat.block(other, true, QUEUED) },
   ];
-  const menu = <IconButton icon="more" label="Chat options" onPress={() => showSheet({ title: "Chat options", actions })} />;
-  return (
-    <Screen title={<ConversationTitle conv={conv} />} onBack={navigation.back} actions={menu}>
-      <ChatView conv={placeOf(conversation)} onOpenThread={openThread} sources={SOURCES} renderIdle={renderRecorder} />
-    </Screen>
-  );
+  return <IconButton icon="more" label="Chat options" onPress={() => showSheet({ title: "Chat options", actions })} />;
 }
 
 export function ThreadScreen({ conv, cseq, navigation }: Props & { cseq: number }): ReactElement {
@@ -60,17 +54,7 @@ export function ThreadScreen({ conv, cseq, navigation }: Props & { cseq: number 
 export function SearchScreen({ conv, navigation }: { conv?: string; navigation: Navigation }): ReactElement {
   return (
     <Screen title={conv === undefined ? "Search" : "Search this chat"} onBack={navigation.back}>
-      <MessageSearch conv={conv} onOpen={({ conv, cseq }) => navigation.push({ screen: "excerpt", conv, cseq })} />
-    </Screen>
-  );
-}
-
-export function ExcerptScreen({ conv, cseq, navigation }: Props & { cseq: number }): ReactElement {
-  const openThread = useCallback((cseq: number) => navigation.push({ screen: "thread", conv, cseq }), [navigation, conv]);
-  return (
-    <Screen title={<ConversationTitle conv={conv} />} onBack={navigation.back}>
-      <Excerpt conv={conv} cseq={cseq} onOpenThread={openThread} />
-      <Button kind="plain" label="Open the chat" onPress={() => navigation.open(conv)} />
+      <MessageSearch conv={conv} onOpen={({ conv, cseq }) => navigation.push({ screen: "chat", conv, cseq })} />
     </Screen>
   );
 }

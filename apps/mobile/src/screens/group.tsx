@@ -1,6 +1,6 @@
 /** A group's members, and what its admins can change. */
-import { useChat, useConversation } from "chatcells/react";
-import { Button, Field, MemberList, QUEUED, useUi } from "chatcells/react-native";
+import { useChat, useShownConversation } from "chatcells/react";
+import { Button, Field, MemberList, QUEUED, useUi, WaitingChanges } from "chatcells/react-native";
 import { may } from "chatcells/ui";
 import { type ReactElement, useState } from "react";
 import { View } from "react-native";
@@ -9,7 +9,7 @@ import { GROUP_NAME_LEN_MAX } from "./people";
 import { Screen } from "./screen";
 
 export function GroupScreen({ conv, navigation }: { conv: string; navigation: Navigation }): ReactElement {
-  const [chat, { showSheet, attempt }, conversation] = [useChat(), useUi(), useConversation(conv)];
+  const [chat, { showSheet, attempt }, conversation] = [useChat(), useUi(), useShownConversation(conv)];
   const [typed, setTyped] = useState<string>();
   const name = typed?.trim();
   const leave = { label: "Leave", isDestructive: true, run: () => chat.leave(conv, QUEUED).then(navigation.home) };
@@ -24,6 +24,7 @@ export function GroupScreen({ conv, navigation }: { conv: string; navigation: Na
   return (
     <Screen title={conversation?.name ?? "Group"} onBack={navigation.back}>
       <MemberList conv={conv} header={header} onOpen={navigation.open} />
+      <WaitingChanges conv={conv} />
     </Screen>
   );
 }

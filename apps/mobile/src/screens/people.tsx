@@ -1,5 +1,5 @@
 /** The screens that choose people: for a direct chat, a new group, or more members. */
-import { useChat, useConnection } from "chatcells/react";
+import { useChat, useModels } from "chatcells/react";
 import { Button, ConnectionBar, Field, PeoplePicker, QUEUED, useUi } from "chatcells/react-native";
 import { directWith } from "chatcells/ui";
 import { type ReactElement, type ReactNode, useState } from "react";
@@ -18,12 +18,12 @@ export function NewChatScreen({ navigation }: { navigation: Navigation }): React
 }
 
 export function NewGroupScreen({ navigation }: { navigation: Navigation }): ReactElement {
-  const [chat, connection] = [useChat(), useConnection()];
+  const { changes } = useModels();
   const [name, setName] = useState("");
-  // The server chooses the group's ID, so there is nothing to open without it.
-  const isReady = name.trim() !== "" && connection.state === "live";
+  // The server chooses the group's ID. Until it has, the list shows the group as waiting.
+  const create = (users: readonly string[]): Promise<void> => changes.createGroup(name.trim(), users).then((conv) => (conv === undefined ? navigation.home() : navigation.open(conv)));
   return (
-    <ChoosePeople title="New group" action="Create" isReady={isReady} onBack={navigation.back} run={async (users) => navigation.open(await chat.makeGroup(name.trim(), users))}>
+    <ChoosePeople title="New group" action="Create" isReady={name.trim() !== ""} onBack={navigation.back} run={create}>
       <ConnectionBar />
       <Field label="Group name" maxLength={GROUP_NAME_LEN_MAX} value={name} onChangeText={setName} style={{ marginHorizontal: 16, marginTop: 12 }} />
     </ChoosePeople>
@@ -32,19 +32,20 @@ export function NewGroupScreen({ navigation }: { navigation: Navigation }): Reac
 
 export function AddMembersScreen({ conv, navigation }: { conv: string; navigation: Navigation }): ReactElement {
   const chat = useChat();
-  return <ChoosePeople title="Add members" action="Add" isReady onBack={navigation.back} run={(users) => chat.addMembers(conv, users, QUEUED).then(navigation.back)} />;
+  return <ChoosePeople title="Add members" action="Add" group={conv} isReady onBack={navigation.back} run={(users) => chat.addMembers(conv, users, QUEUED).then(navigation.back)} />;
 }
 
 interface ChooseProps {
   readonly title: string;
   readonly action: string;
+  readonly group?: string;
   readonly isReady: boolean;
   readonly run: (users: readonly string[]) => Promise<void>;
   readonly onBack: () => void;
   readonly children?: ReactNode;
 }
 
-function ChoosePeople({ title, action, isReady, run, onBack, children }: ChooseProps): ReactElement {
+function ChoosePeople({ title, action, group, isReady, run, onBack, children }: ChooseProps): ReactElement {
   const { attempt } = useUi();
   const [users, setUsers] = useState<readonly string[]>([]);
   const [isBusy, setBusy] = useState(false);
@@ -55,7 +56,7 @@ function ChoosePeople({ title, action, isReady, run, onBack, children }: ChooseP
   return (
     <Screen title={title} onBack={onBack} actions={<Button kind="plain" label={action} disabled={!isReady || isBusy || users.length === 0} onPress={submit} />}>
       {children}
-      <PeoplePicker chosen={users} onPick={(user) => setUsers([...users, user])} onRemove={(user) => setUsers(users.filter((one) => one !== user))} />
+      <PeoplePicker group={group} chosen={users} onPick={(user) => setUsers([...users, user])} onRemove={(user) => setUsers(users.filter((one) => one !== user))} />
     </Screen>
   );
 }

@@ -1,9 +1,10 @@
 /** Signs in by token, by name on a development cluster, or by a link that the user confirms. */
 import { Button, Field, Hint, Label, useUi } from "chatcells/react-native";
+import { UserError } from "chatcells/ui";
 import { type ReactElement, type ReactNode, useState } from "react";
 import { ScrollView, StyleSheet } from "react-native";
 import { type Account, accountByName, accountByToken, SERVER_LEN_MAX, TOKEN_LEN_MAX } from "../account";
-import { DEFAULT_SERVER } from "../device";
+import { DEFAULT_SERVER, isLinkUsedUp } from "../device";
 import type { Session } from "../session";
 import { useSignOut } from "../sign-out";
 
@@ -34,10 +35,11 @@ export function SignIn({ session, reason, renewing }: { session: Session; reason
 
 /** Nothing is sent to the link's server before the user agrees. */
 export function ConfirmLink({ offer, session, onDone }: { offer: Account | Error; session: Session; onDone: () => void }): ReactElement {
-  const { submit, isBusy, failure } = useSignIn(session, () => offer as Account, onDone);
+  const { submit, isBusy, failure } = useSignIn(session, () => accountOfLink(offer as Account), onDone);
+  const { strings } = useUi();
   const isValid = !(offer instanceof Error);
   return (
-    <Form title={isValid ? "Sign in to this server?" : "This link does not work"} failure={isValid ? failure : offer.message}>
+    <Form title={isValid ? "Sign in to this server?" : "This link does not work"} failure={isValid ? failure : strings.failure(offer)}>
       {isValid && (
         <>
           <Label bold style={styles.centred}>
@@ -55,7 +57,12 @@ export function ConfirmLink({ offer, session, onDone }: { offer: Account | Error
   );
 }
 
-function useSignIn(session: Session, account: () => Account, onDone?: () => void): { submit: () => void; isBusy: boolean; failure: string | undefined } {
+async function accountOfLink(account: Account): Promise<Account> {
+  if (await isLinkUsedUp(account)) throw new UserError("This link has been used. Ask for a new one.");
+  return account;
+}
+
+function useSignIn(session: Session, account: () => Account | Promise<Account>, onDone?: () => void): { submit: () => void; isBusy: boolean; failure: string | undefined } {
   const { strings } = useUi();
   const [isBusy, setBusy] = useState(false);
   const [failure, setFailure] = useState<string>();
@@ -64,7 +71,7 @@ function useSignIn(session: Session, account: () => Account, onDone?: () => void
     setBusy(true);
     setFailure(undefined);
     try {
-      await session.signIn(account());
+      await session.signIn(await account());
       onDone?.();
     } catch (error) {
       setFailure(strings.failure(error));

@@ -67,3 +67,22 @@ test("the composer and the member list follow the rules", async (t) => {
   await server.updateConversation(conv, { rules: { slow_ms: 0 } });
   await reached(page, "Second", "Sent");
 });
+
+test("a link to a room shows it live, and the user joins it to write", async (t) => {
+  const [alice, bob] = [name("alice"), name("bob")];
+  const [{ page, site }, other, server] = await Promise.all([signedIn(t, alice), peer(t, bob), backend()]);
+  const { conv: closed } = await server.createGroup({ name: "Staff", owner: bob, users: [] });
+  await page.goto(`${site.url}#in=${closed}`);
+  await page.getByText("This chat is not available.").waitFor();
+  const { conv } = await server.createGroup({ name: "Match day", owner: bob, users: [], rules: { join: "open", history: "all" } });
+  await other.sendAndWait(conv, "Kick-off");
+  await page.goto(`${site.url}#in=${conv}`);
+  await message(page, "Kick-off").waitFor();
+  await other.sendAndWait(conv, "Goal");
+  await message(page, "Goal").waitFor();
+  await page.getByText("You are viewing Match day.").waitFor();
+  await inspect(page, "room");
+  await tap(page, "Join");
+  await write(page, "What a shot");
+  await until(other, "alice has written", () => other.messages(conv).at(-1)?.body === "What a shot");
+});

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
-import { bodyMentions } from "../../../../sdk/typescript/client/index.ts";
+import { bodyFiles, bodyMentions } from "../../../../sdk/typescript/client/index.ts";
 import { act, attach, backend, button, field, hold, inspect, message, name, peer, reached, received, SCREEN, signedIn, tap, until, write } from "./phone.mts";
 
 test("a direct chat has receipts, typing, presence, replies, reactions, edits and deletions", async (t) => {
@@ -63,10 +63,18 @@ test("a user reports a message, blocks its sender, and sets a timer", async (t) 
   const [{ page }, other, server] = await Promise.all([signedIn(t, alice), peer(t, bob), backend()]);
   await other.sendAndWait(`user:${alice}`, "Buy now");
   await tap(page, new RegExp(`^${bob}`));
-  await act(page, "Buy now", "Report", "Spam");
+  await act(page, "Buy now", "Report");
+  await page.getByLabel("Comment (optional)").fill("The third today");
+  await page.touchscreen.tap(100, 100);
+  await inspect(page, "report");
+  await tap(page, "Spam");
+  await page.getByText("The message was reported.").waitFor();
   assert.match(JSON.stringify((await server.pull("reports", { wait_ms: 10_000 })).events), new RegExp(`spam.*${alice}|${alice}.*spam`));
+  assert.equal((await Array.fromAsync(server.iterReports())).find(({ by }) => by === alice)?.comment, "The third today");
   await tap(page, "Chat options", "Block");
   await page.getByText("You have blocked this user.").waitFor();
+  const laptop = await peer(t, alice);
+  await until(laptop, "the server has the block", () => laptop.blockedUsers().includes(bob));
   await assert.rejects(other.sendAndWait(`user:${alice}`, "Last chance"), { code: 403 });
   await tap(page, "Unblock", "Chat options", "Disappearing messages", "5 seconds");
   await write(page, "Soon gone");
@@ -97,7 +105,7 @@ test("the list has counts, mentions, filters, mute and archive, and groups have 
   await inspect(page, "members");
   await tap(page, "Back");
   await field(page).fill("Who brings the map? @Ca");
-  await tap(page, "Mention Carol", "Send");
+  await tap(page, /^Mention Carol/, "Send");
   await until(third, "the mention", () => third.conversations()[0]?.mentions === 1);
   const { id: group, last } = third.conversations()[0] ?? assert.fail();
   assert.deepEqual(bodyMentions(last?.body), [carol]);
@@ -120,6 +128,7 @@ test("the list has counts, mentions, filters, mute and archive, and groups have 
   await hold(button(page, /^Bob/));
   await tap(page, "Archive");
   await button(page, /^Bob/).waitFor({ state: "detached" });
+  await page.getByRole("tab", { name: "Archived 1" }).waitFor();
   await tap(page, /^Carol/, "Back");
   for (const [filter, only] of [["Unread", /^Weekend hike/], ["Archived", /^Bob/], ["Groups", /^Weekend hike/]] as const) {
     await page.getByRole("tab", { name: filter }).tap();
@@ -131,7 +140,7 @@ test("the list has counts, mentions, filters, mute and archive, and groups have 
   await page.getByRole("textbox", { name: "Search messages" }).fill("compass");
   await tap(page, /Carol: I do, and a compass/);
   await message(page, "Good. I will bring lunch for everyone").waitFor();
-  await tap(page, "Open the chat", "Chat options", "Members", /^Bob/, "Remove from the group");
+  await tap(page, "Chat options", "Members", /^Bob/, "Remove from the group");
   await until(other, "bob is out", () => other.conversation(group) === undefined);
 });
 
@@ -164,7 +173,7 @@ test("photos lose their metadata, and files and voice messages arrive", async (t
   await tap(page, "Close");
 
   await attach(page, "File", { name: "big.bin", mimeType: "application/octet-stream", buffer: Buffer.alloc(25 * 1024 * 1024 + 1) });
-  await page.getByRole("alert").getByText("the limit is 26214400").waitFor();
+  await page.getByText("The file is just over 25 MB; the limit is 25 MB.").waitFor();
 });
 
 test("a double tap on Send does not record, the microphone stops with its controls, and a sound that fails is a file", async (t) => {
@@ -196,4 +205,31 @@ test("a double tap on Send does not record, the microphone stops with its contro
   assert.equal(await tracks.evaluate((tracks) => tracks.at(-1)?.readyState), "live");
   await tap(page, "Back");
   await page.waitForFunction((tracks) => tracks.every(({ readyState }) => readyState === "ended"), tracks);
+});
+
+test("a transparent PNG stays transparent, a long screenshot keeps its width, and a long name its extension", async (t) => {
+  const [alice, bob] = [name("alice"), name("bob")];
+  const [{ page, site }, other] = await Promise.all([signedIn(t, alice), peer(t, bob)]);
+  await page.goto(`${site.url}#to=${bob}`);
+  const png = await page.evaluate(() => {
+    const canvas = Object.assign(document.createElement("canvas"), { width: 1080, height: 8300 });
+    canvas.getContext("2d")?.fillRect(100, 100, 880, 8100);
+    return canvas.toDataURL().split(",")[1] ?? "";
+  });
+  await attach(page, "Photos", { name: "long.png", mimeType: "image/png", buffer: Buffer.from(png, "base64") });
+  await button(page, "Remove long.png").waitFor();
+  await attach(page, "File", { name: `${"é".repeat(300)}.pdf`, mimeType: "application/pdf", buffer: Buffer.from("%PDF") });
+  await button(page, /^Remove é.*\.pdf$/).waitFor();
+  await tap(page, "Send");
+  const decoded = await page.evaluate(async (bytes) => {
+    const image = await createImageBitmap(new Blob([new Uint8Array(bytes)]));
+    const context = new OffscreenCanvas(1, 1).getContext("2d");
+    context?.drawImage(image, 0, 0);
+    return { width: image.width, alpha: context?.getImageData(0, 0, 1, 1).data[3] };
+  }, [...(await received(other, `user:${alice}`, 1))]);
+  assert.deepEqual(decoded, { width: 1080, alpha: 0 });
+  const file = bodyFiles(other.messages(`user:${alice}`)[0]?.body)[1] ?? assert.fail();
+  for (const name of [file.name, (await other.download(`user:${alice}`, file.id)).name]) assert.match(name, /^é.*\.pdf$/);
+  await tap(page, "Photo long.png");
+  assert.equal((await page.getByRole("dialog").locator("img").boundingBox())?.width, SCREEN.width);
 });

@@ -2,22 +2,9 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
-import type { Page } from "playwright-core";
 import { tokenKey } from "../../../../sdk/typescript/tests/cluster.ts";
 import { signToken } from "../../../../sdk/typescript/server/index.ts";
-import { attach, backend, button, cells, field, inspect, message, name, newPhone, peer, reached, received, signedIn, signIn, tap, token, until, write } from "./phone.mts";
-
-/** Everything that the browser stores for the app, byte by byte. */
-function storedText(page: Page): Promise<string> {
-  return page.evaluate(async () => {
-    const read = async (folder: FileSystemDirectoryHandle): Promise<string> => {
-      let text = "";
-      for await (const entry of folder.values()) text += entry.kind === "file" ? await (await entry.getFile()).text() : await read(entry);
-      return text;
-    };
-    return JSON.stringify([localStorage, sessionStorage, await indexedDB.databases(), location.href]) + (await read(await navigator.storage.getDirectory()));
-  });
-}
+import { attach, backend, button, cells, field, inspect, message, name, newPhone, peer, reached, received, reconnect, signedIn, signIn, storedText, tap, token, until, untilStored, write } from "./phone.mts";
 
 test("a link signs in only after a confirmation, and a sign-out leaves nothing", async (t) => {
   const [alice, bob] = [name("alice"), name("bob")];
@@ -47,6 +34,11 @@ test("a link signs in only after a confirmation, and a sign-out leaves nothing",
   await page.getByLabel("Token").waitFor();
   const after = await storedText(page);
   assert.deepEqual(secrets.filter((secret) => after.includes(secret)), []);
+  site.setOffline(false);
+  await page.goto(`${site.url}#server=${site.url}&token=${jwt}`);
+  await page.getByText("Sign in to this server?").waitFor();
+  await tap(page, "Sign in");
+  await page.getByText("This link has been used.").waitFor();
 });
 
 test("the sign-in explains bad input, takes a name, and ends with a revocation", async (t) => {
@@ -54,7 +46,7 @@ test("the sign-in explains bad input, takes a name, and ends with a revocation",
   const { page } = await newPhone(t);
   await page.getByLabel("Token").waitFor();
   await inspect(page, "sign-in");
-  for (const [text, failure] of [["hello", "This is not a token"], [`${(await token(alice)).slice(0, -8)}AAAAAAAA`, "Failed to connect"]] as const) {
+  for (const [text, failure] of [["hello", "This is not a token"], [`${(await token(alice)).slice(0, -8)}AAAAAAAA`, "The server did not accept this sign-in."]] as const) {
     await page.getByLabel("Token").fill(text);
     await tap(page, "Sign in");
     await page.getByRole("alert").getByText(failure).waitFor();
@@ -96,8 +88,7 @@ test("the app starts, reads and writes offline, and nothing is lost or repeated 
   await page.getByText("Offline.").last().waitFor();
   await inspect(page, "offline");
 
-  site.setOffline(false);
-  await page.evaluate(() => dispatchEvent(new Event("online")));
+  await reconnect({ page, site });
   await reached(page, "offline 2", "Delivered");
   // `chatctl up` starts them again.
   for (const { pid } of (await cells()).flatMap(({ replicas }) => replicas)) process.kill(pid, "SIGKILL");
@@ -123,11 +114,10 @@ test("files that were queued for two people reach the right ones after a restart
   }
   // Writes reach the store in order.
   await field(page).fill("a later draft");
-  while (!(await storedText(page)).includes("a later draft"));
+  await untilStored(page, "a later draft");
   await page.reload();
   await button(page, "New chat").waitFor();
-  site.setOffline(false);
-  await page.evaluate(() => dispatchEvent(new Event("online")));
+  await reconnect({ page, site });
   assert.deepEqual(await Promise.all(others.map((other) => received(other, `user:${alice}`, 1))), contents);
 });
 
@@ -155,8 +145,8 @@ test("a new token for an expired one keeps the outbox", async (t) => {
 
 /** `MESSAGES=10000` is the measurement of the manual. The list is the same at any length, so the test is shorter. */
 const MESSAGES = Number(process.env.MESSAGES ?? 1000);
-/** Seven screens of short messages, and the first ones, which stay mounted. */
-const MOUNTED_MAX = 200;
+/** The limit of the message window. */
+const MOUNTED_MAX = 120;
 
 test("scrolling reaches the first of many messages, with only a few screens mounted", async (t) => {
   const [alice, bob] = [name("alice"), name("bob")];
@@ -167,12 +157,14 @@ test("scrolling reaches the first of many messages, with only a few screens moun
   }
   const { page } = await signedIn(t, alice);
   await tap(page, new RegExp(`^${bob}`));
+  await page.getByRole("log").getByText("No. 1.").waitFor();
+  await tap(page, "Go to the latest message");
   await page.getByRole("log").getByText(`No. ${MESSAGES}.`).waitFor();
   const { mounted, frames } = await page.getByRole("log").evaluate(async (list) => {
     const frames: number[] = [];
     let mounted = 0;
     for (let before = performance.now(); !list.textContent.includes("No. 1."); ) {
-      list.scrollTop += 150;
+      list.scrollTop -= 150;
       const now = await new Promise<number>(requestAnimationFrame);
       frames.push(now - before);
       before = now;

@@ -62,6 +62,11 @@ export async function signIn(page: Page, jwt: string): Promise<void> {
   await button(page, "New chat").waitFor();
 }
 
+export async function reconnect({ page, site }: Phone): Promise<void> {
+  site.setOffline(false);
+  await page.evaluate(() => dispatchEvent(new Event("online")));
+}
+
 export async function peer(t: TestContext, user: string): Promise<ChatClient> {
   const chat = await openClient({ urls: [`http://${await address(1)}`], token: await token(user) });
   t.after(() => chat.close());
@@ -123,6 +128,25 @@ export function reached(page: Page, text: string, state: string): Promise<void> 
 export async function act(page: Page, text: string, ...items: readonly string[]): Promise<void> {
   await button(message(page, text), /^Message actions/).tap();
   await tap(page, ...items);
+}
+
+/** Everything that the browser stores for the app, byte by byte. */
+export function storedText(page: Page): Promise<string> {
+  return page.evaluate(async () => {
+    const read = async (folder: FileSystemDirectoryHandle): Promise<string> => {
+      let text = "";
+      for await (const entry of folder.values()) text += entry.kind === "file" ? await (await entry.getFile()).text() : await read(entry);
+      return text;
+    };
+    return JSON.stringify([localStorage, sessionStorage, await indexedDB.databases(), location.href]) + (await read(await navigator.storage.getDirectory()));
+  });
+}
+
+/** Writes reach the store in order, so all earlier ones are complete then. */
+export async function untilStored(page: Page, text: string): Promise<void> {
+  // A file cannot be read while it is being written.
+  const has = (): Promise<boolean> => storedText(page).then((stored) => stored.includes(text), (error) => (/NotReadable/.test(error.message) ? false : Promise.reject(error)));
+  for (const end = Date.now() + ACTION_TIME_MAX_MS; !(await has()); ) assert.ok(Date.now() < end, `"${text}" was not stored`);
 }
 
 const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");

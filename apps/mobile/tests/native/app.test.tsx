@@ -4,9 +4,10 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, jest, test } from "@jest/globals";
 import { act, configure, fireEvent, render, screen, waitFor } from "@testing-library/react-native";
+import type { ClientMessage } from "chatcells";
 import { ChatUi, ChatView, LocalFile, MessageList, type SqliteDatabase } from "chatcells/react-native";
 import * as Notifications from "expo-notifications";
-import { Platform } from "react-native";
+import { Platform, Text, View } from "react-native";
 import { App } from "../../src/app";
 import { saveAccount } from "../../src/device";
 import { startPush } from "../../src/notifications";
@@ -62,6 +63,8 @@ jest.mock("@expo/vector-icons/Ionicons", () => () => null);
 jest.mock("react-native-safe-area-context", () => require("react-native-safe-area-context/jest/mock").default);
 
 configure({ asyncUtilTimeout: 20_000 });
+// The test renderer has no layout. With this one, every row is on the screen.
+Object.assign((View as unknown as { prototype: object }).prototype, { getBoundingClientRect: () => ({ top: 0, bottom: 100, height: 100 }) });
 
 async function press(...names: readonly (string | RegExp)[]): Promise<void> {
   for (const name of names) await fireEvent.press(await screen.findByRole("button", { name }));
@@ -81,6 +84,20 @@ test("the components take a theme and a translation", async () => {
   expect(JSON.stringify(screen.getByText("Hallo").props.style)).toContain("#123456");
   await screen.findByRole("button", { name: /Delivered$/ });
   expect(other.conversations()).toMatchObject([{ last: { body: "Hallo" } }]);
+  await screen.unmount();
+});
+
+test("renderBody draws the app's own bodies, and leaves the others to the default", async () => {
+  const [alice, bob] = [name("alice"), name("bob")];
+  const [chat, other] = await Promise.all([open(alice), open(bob)]);
+  for (const body of [{ order: 4711 }, "Thanks"]) await other.sendAndWait(`user:${alice}`, body);
+  const renderBody = ({ body }: ClientMessage) => (typeof body === "object" ? <Text>Order {(body as { order: number }).order}</Text> : undefined);
+  await render(
+    <ChatUi client={chat} renderBody={renderBody}>
+      <MessageList conv={`user:${bob}`} />
+    </ChatUi>,
+  );
+  for (const text of ["Order 4711", "Thanks"]) await screen.findByText(text);
   await screen.unmount();
 });
 

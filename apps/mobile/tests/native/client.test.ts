@@ -5,9 +5,11 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, expect, jest, test } from "@jest/globals";
 import { bodyFiles, type ChatClient, openClient } from "chatcells";
-import { conversationOfPush, fileFromUri, keepRegistered, type Preview } from "chatcells/react-native";
+import { conversationOfPush, fileFromUri, keepRegistered, type Preview, sqliteStore } from "chatcells/react-native";
+import { modelsOf } from "chatcells/ui";
 import { AppState } from "react-native";
 import { address, folder, name, open, token, until } from "./cluster";
+import { openDatabase } from "./database";
 
 afterEach(() => {
   network.isOffline = false;
@@ -60,7 +62,7 @@ test("messages and a file from a URI that were written offline go out after a re
   expect(second.messages(conv)).toMatchObject([{ body: "online \u0000 😀" }]);
   const path = join(folder, "picked.bin");
   writeFileSync(path, BYTES);
-  await expect(fileFromUri(`file://${path}`, "a.bin", 1000)).rejects.toThrow("has 70000 bytes; the limit is 1000");
+  await expect(fileFromUri(`file://${path}`, "a.bin", 1000)).rejects.toThrow("size is 70000, but files.sizeMax is 1000");
   await expect(fileFromUri(`http://${await address()}/`, "a.bin")).rejects.toThrow("uri must start with");
   await second.send(conv, { files: [{ id: await fileFromUri(`file://${path}`, "a.bin"), name: "a.bin" }, { id: new Blob(["native"]), name: "b.txt" }] });
   expect(await second.cancel(conv, (await second.send(conv, "withdrawn")).mid ?? "")).toBe(true);
@@ -73,6 +75,15 @@ test("messages and a file from a URI that were written offline go out after a re
   expect(third.messages(conv)).toHaveLength(2);
   expect(String(await downloaded(third, conv, bodyFiles(third.messages(conv)[1]?.body)[1]?.id))).toBe("native");
   expect((await downloaded(third, conv, bodyFiles(third.messages(conv)[1]?.body)[0]?.id)).equals(BYTES)).toBe(true);
+});
+
+test("the drafts and names that release 0.3.0 stored are kept", async () => {
+  const alice = name("alice");
+  const store = await sqliteStore(openDatabase(":memory:"));
+  const stored = { "draft/user:bob": "half", "draft/user:bob 7": "in a thread", profiles: [["bob", "Bob", null]] };
+  await store.write(Object.entries(stored).map(([key, value]) => [`${alice}/0/a/${key}`, value]));
+  const models = modelsOf(await open(alice, { store, user: alice }));
+  expect([models.draft("user:bob").state.text, models.draft("user:bob", 7).state.text, models.names.state.nameOf("bob")]).toEqual(["half", "in a thread", "Bob"]);
 });
 
 test.each(["foreground", "network"])("the client connects at once when the %s is back", async (cause) => {
