@@ -11,7 +11,6 @@ use tonic::{Code, Request, Response};
 use crate::model::{Bootstrap, Fence, MoveRange, SetVoters, TransferLeadership};
 use crate::tls::{Connector, Mode, Tls};
 use crate::wire::admin_client::AdminClient;
-use crate::wire::users_client::UsersClient;
 use crate::{Refusal, Token, convert, field, wire};
 
 /// Connecting within one machine or data center takes milliseconds, and a planner that waits longer appears stuck.
@@ -181,10 +180,6 @@ impl Client {
 
     pub(crate) fn admin(&self) -> AdminClient<Channel> {
         AdminClient::new(self.channel.clone()).max_decoding_message_size(crate::backup::MESSAGE_BYTES_MAX)
-    }
-
-    pub(crate) fn users(&self) -> UsersClient<Channel> {
-        UsersClient::new(self.channel.clone())
     }
 
     /// Sends a message with each value of the token until the replica accepts one. During a rotation, it may not have

@@ -47,7 +47,7 @@ impl Client {
     pub async fn check_file_store(&self, cursor: Option<String>, orphans: Orphans) -> Result<CheckedFiles, Error> {
         let (fence, delete) = (Some((&self.fence).into()), orphans == Orphans::Delete);
         let message = wire::CheckFileStoreRequest { fence, cursor, delete, adopt: orphans == Orphans::Adopt };
-        let response = call!(self.users.check_file_store(message), PAGE_TIMEOUT).await;
+        let response = call!(self.admin.check_file_store(message), PAGE_TIMEOUT).await;
         response?.try_into().map_err(|error: field::Error| Error::Malformed(error.to_string()))
     }
 }

@@ -29,4 +29,3 @@ pub use model::{Bootstrap, Fence, MoveRange, SetVoters, TransferLeadership};
 pub use refusal::Refusal;
 pub use service::{Admin, service};
 pub use token::{SharedToken, Token};
-pub use users::{Users, users_service};

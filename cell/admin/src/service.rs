@@ -14,7 +14,9 @@ use tonic::service::interceptor::InterceptedService;
 use tonic::{Request, Response, Status as Rpc};
 
 use crate::backup::{StoredCluster, requests};
+use crate::files::{CheckedFiles, Orphans};
 use crate::model::{Bootstrap, Fence, MoveRange, SetVoters, TransferLeadership};
+use crate::users::StepCall;
 use crate::wire::admin_server::{Admin as WireAdmin, AdminServer};
 use crate::{Refusal, SharedToken, field, ranges, wire};
 
@@ -78,6 +80,20 @@ pub trait Admin: Send + Sync + 'static {
 
     /// Makes this replica of a guest act as an owner.
     fn promote(&self, _promotion: Promotion) -> impl Future<Output = Result<(), Refusal>> + Send {
+        std::future::ready(Err(Refusal::Conflict("this process has no stores".to_owned())))
+    }
+
+    /// Returns the step's response as JSON.
+    fn user_step(&self, _call: StepCall) -> impl Future<Output = Result<Vec<u8>, Refusal>> + Send {
+        std::future::ready(Err(Refusal::Conflict("this process has no users".to_owned())))
+    }
+
+    /// Compares a page of the attachment store with the records of all cells.
+    fn check_file_store(
+        &self,
+        _cursor: Option<String>,
+        _orphans: Orphans,
+    ) -> impl Future<Output = Result<CheckedFiles, Refusal>> + Send {
         std::future::ready(Err(Refusal::Conflict("this process has no stores".to_owned())))
     }
 
@@ -277,6 +293,30 @@ impl<A: Admin> WireAdmin for Checked<A> {
     ) -> Result<Response<wire::CompactionResponse>, Rpc> {
         self.check_any_term(request.into_inner().fence)?;
         Ok(Response::new(self.admin.compact().await.map_err(Refusal::into_rpc)?.into()))
+    }
+
+    async fn user_step(
+        &self,
+        request: Request<wire::UserStepRequest>,
+    ) -> Result<Response<wire::UserStepResponse>, Rpc> {
+        let wire::UserStepRequest { fence, call } = request.into_inner();
+        self.check_any_term(fence)?;
+        let call = serde_json::from_slice(&call).map_err(|error| Rpc::invalid_argument(error.to_string()))?;
+        Ok(Response::new(wire::UserStepResponse { json: self.admin.user_step(call).await.map_err(Refusal::into_rpc)? }))
+    }
+
+    async fn check_file_store(
+        &self,
+        request: Request<wire::CheckFileStoreRequest>,
+    ) -> Result<Response<wire::CheckFileStoreResponse>, Rpc> {
+        let wire::CheckFileStoreRequest { fence, cursor, delete, adopt } = request.into_inner();
+        self.check_any_term(fence)?;
+        let orphans = match (adopt, delete) {
+            (true, _) => Orphans::Adopt,
+            (false, true) => Orphans::Delete,
+            (false, false) => Orphans::Report,
+        };
+        Ok(Response::new(self.admin.check_file_store(cursor, orphans).await.map_err(Refusal::into_rpc)?.into()))
     }
 
     async fn compaction(

@@ -1,16 +1,16 @@
 //! The audit log and the metrics: one record per request, written however the request ends.
 
-use crate::op::AppOp;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use cell_core::record::{self, ChangeMembers, MakeGroup, Restrict};
 use cell_types::{ConversationId, UserId};
 use http::StatusCode;
 use tokio::time::Instant;
 
 use crate::input::Input;
 use crate::keys::Key;
-use crate::op::{ConversationOp, FileOp, NewMessage, Request};
+use crate::op::{ConversationOp, Request};
 use crate::routes::{Action, Kind, Route};
 
 /// The status of a request whose caller disconnected before the response, as in nginx. It may still have taken effect.
@@ -86,40 +86,25 @@ impl Record<'_> {
     /// Notes the IDs that only the request's body names.
     pub(crate) fn note_action(&mut self, action: &Action) {
         match action {
-            Action::Call(Request::Conversation(id, op)) => {
-                self.conversation = Some(*id);
-                match op {
-                    ConversationOp::App(AppOp::Signal { from: user, .. } | AppOp::Silence { user, .. }) => {
-                        self.user = Some(user.clone())
-                    }
-                    ConversationOp::Send(message) | ConversationOp::App(AppOp::Send { message, .. }) => {
-                        self.user = Some(message.from.clone())
-                    }
-                    ConversationOp::OpenDirect(one, other)
-                    | ConversationOp::App(AppOp::OpenDirect { users: (one, other), .. }) => {
-                        self.users = Some(vec![one.clone(), other.clone()])
-                    }
-                    ConversationOp::CreateGroup(group) | ConversationOp::CreateGroupWith(group, _) => {
-                        (self.user, self.users) = (group.owner.clone(), Some(group.users.clone()));
-                    }
-                    ConversationOp::ChangeMembers { users, .. } | ConversationOp::Restrict { silenced: users, .. } => {
-                        self.users = Some(users.clone());
-                    }
-                    _ => {}
-                }
+            Action::Call(Request::Change(change)) => {
+                self.conversation = change.conversation();
+                self.user = change.actor.user().cloned().or(self.user.take());
+                let pair = |(one, other): &(UserId, UserId)| vec![one.clone(), other.clone()];
+                self.users = match &change.action {
+                    record::Action::OpenDirect(open) => Some(pair(&open.users)),
+                    record::Action::Import(import) => import.users.as_ref().map(pair),
+                    record::Action::MakeGroup(MakeGroup { users, .. })
+                    | record::Action::ChangeMembers(ChangeMembers { users, .. })
+                    | record::Action::Restrict(Restrict { silenced: users, .. }) => Some(users.clone()),
+                    _ => None,
+                };
             }
+            Action::Call(Request::Conversation(id, ConversationOp::Signal { from, .. })) => {
+                (self.conversation, self.user) = (Some(*id), Some(from.clone()));
+            }
+            Action::Call(Request::Conversation(id, _) | Request::File(id, _)) => self.conversation = Some(*id),
             Action::Profiles(ops) => self.users = Some(ops.iter().map(|(user, _)| user.clone()).collect()),
             Action::Evidence(report, _) => self.conversation = Some(report.0),
-            Action::Call(Request::File(id, op)) => {
-                self.conversation = Some(*id);
-                if let FileOp::Reserve { from, .. } | FileOp::Send(NewMessage { from, .. }, _) = op {
-                    self.user = Some(from.clone());
-                }
-            }
-            Action::Call(Request::Import(import) | Request::ImportFiles(import, _)) => {
-                self.conversation = Some(import.conversation);
-                self.users = import.users.clone().map(|(one, other)| vec![one, other]);
-            }
             Action::Call(
                 Request::User(..) | Request::Events(_) | Request::Tail(_) | Request::Cold(_) | Request::Cluster(_),
             )

@@ -2,52 +2,60 @@
 //!
 //! Operations travel between replicas as postcard, so variants are only appended. Each must be harmless to repeat.
 
-mod app;
+mod cluster;
 mod conversation;
 mod events;
 mod file;
-mod import;
+mod level7;
 mod search;
 mod user;
 
 use crate::model::ReportId;
 use axum::response::Response;
 use bytes::Bytes;
+use cell_core::record::Change;
 use cell_protocol::ErrorCode;
-use cell_types::{ConversationId, Eseq, FileId, Level, UserId, UserKey};
+use cell_types::{ConversationId, Eseq, FileId, Level, UserId, UserKey, numbered};
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use serde::{Deserialize, Serialize};
 
-pub use app::{AppOp, ClusterOp, Listed};
-pub use conversation::{ConversationOp, HistoryPage, NewGroup, NewMessage};
+pub use cluster::{ClusterOp, Listed};
+pub use conversation::{ConversationOp, HistoryPage};
 pub use events::{CellEventsOp, EventsOp};
 pub use file::FileOp;
-pub use import::{Import, ImportedMessage};
+pub use level7::AtLevel;
 pub use search::{Search, SearchStep};
-pub use user::{RecordOp, UserOp, UserStep};
+pub use user::{RecordOp, UserOp};
 
 use cell_protocol::Failure;
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Request {
-    Conversation(ConversationId, ConversationOp),
-    Import(Import),
-    User(UserId, UserOp),
-    Events(EventsOp),
-    File(ConversationId, FileOp),
-    /// An import with the files of each message. At least one message has some.
-    ImportFiles(Import, Vec<Vec<FileId>>),
-    Tail(Tail),
-    /// One leader's request about cold storage to another. No route makes it.
-    Cold(Bytes),
-    Cluster(ClusterOp),
+numbered! {
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    pub enum Request {
+        Change(Box<Change>) = 9,
+        Conversation(ConversationId, ConversationOp) = 10,
+        File(ConversationId, FileOp) = 11,
+        User(UserId, UserOp) = 2,
+        Events(EventsOp) = 3,
+        Tail(Tail) = 6,
+        /// One leader's request about cold storage to another. No route makes it.
+        Cold(Bytes) = 7,
+        Cluster(ClusterOp) = 8,
+    }
+    else level7::read
 }
 
 impl Request {
     /// The feature level from which every replica can decode it.
-    pub const fn level(&self) -> Level {
-        Level::OLDEST
+    pub fn level(&self) -> Level {
+        level7::level(self)
+    }
+}
+
+impl From<Change> for Request {
+    fn from(change: Change) -> Self {
+        Self::Change(Box::new(change))
     }
 }
 

@@ -27,6 +27,7 @@ use self::Kind::{Administrative, Traffic};
 pub use self::users::check_profile;
 use crate::input::Input;
 use crate::op::{ConversationOp, Request};
+use cell_core::record::{self, Actor, Change};
 use cell_protocol::Failure;
 
 pub(crate) struct Route {
@@ -161,6 +162,11 @@ fn route(method: Method, path: &str, operation: &Operation) -> Route {
 }
 
 /// An operation on the conversation in the path.
+/// A change by the backend, in this user's name or in its own.
+fn change(user: Option<UserId>, action: impl Into<record::Action>) -> Parsed {
+    Ok(Action::Call(Change::new(Actor::Backend(user), action).into()))
+}
+
 fn on_conversation(input: &Input<'_>, op: ConversationOp) -> Parsed {
     Ok(Action::Call(Request::Conversation(input.conversation()?, op)))
 }

@@ -12,6 +12,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::Body;
 use bytes::Bytes;
+use cell_core::record::{Action, Actor, Change};
 use cell_protocol::Failure;
 use cell_types::backend::{ApiKey, KeySet, Scope};
 use cell_types::{ConversationId, Timestamp, UserId};
@@ -36,6 +37,10 @@ struct Recorder {
 
 impl Backend for Recorder {
     fn call(&self, request: Request) -> BoxFuture<'_, Outcome> {
+        for level in [request.level(), cell_types::Level::NEWEST] {
+            let sent = postcard::to_vec(&crate::op::AtLevel(&request, level)).unwrap();
+            assert_eq!(postcard::from_bytes::<Request>(&sent).unwrap(), request, "another replica must get the same");
+        }
         self.requests.lock().unwrap().push(request);
         Box::pin(async {
             if !self.delay.is_zero() {
@@ -54,7 +59,7 @@ impl Backend for Recorder {
         report: crate::model::ReportId,
         file: cell_types::FileId,
     ) -> BoxFuture<'_, Result<axum::response::Response, Failure>> {
-        let op = crate::op::ConversationOp::App(crate::op::AppOp::Evidence { report: report.1, file });
+        let op = crate::op::ConversationOp::Evidence { report: report.1, file };
         Box::pin(async move {
             self.call(Request::Conversation(report.0, op))
                 .await
@@ -132,6 +137,15 @@ fn request(key: &str, line: &str) -> http::request::Builder {
     let (method, path) = line.split_once(' ').unwrap();
     let path = path.replace("$C", &format!("/v1/conversations/{}", group()));
     http::Request::builder().method(method).uri(path).header("authorization", format!("Bearer {key}"))
+}
+
+fn change(by: Option<&str>, action: impl Into<Action>) -> Request {
+    Change::new(Actor::Backend(by.map(user)), action).into()
+}
+
+fn action(request: Request) -> Action {
+    let Request::Change(change) = request else { panic!("{request:?}") };
+    change.action
 }
 
 fn key_set() -> KeySet {

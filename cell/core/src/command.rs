@@ -1,15 +1,17 @@
 //! Dispatches commands. Each command has its own file, in folders by subject.
 
 mod cell;
+mod change;
 mod cold;
 mod conversation;
 mod file;
 mod group;
-mod identified;
 mod mailbox;
+mod once;
 mod range;
 mod removal;
 mod restore;
+mod screen;
 mod subscription;
 mod thawing;
 mod user;
@@ -26,10 +28,10 @@ pub(crate) use mailbox::withdrawn::{WITHDRAWN_MAX, remove_body, withhold};
 pub(crate) use range::finish_move::end as end_move;
 pub(crate) use range::forget_rows::forget_rows;
 pub(crate) use removal::sweep::{next_entity, would_sweep};
+pub use screen::Screening;
 pub use thawing::Thawing;
 
 use crate::digest::Recent;
-use crate::record::Marks;
 use crate::tables::Tables;
 use crate::{Command, Effect, Error, Rejection, Reply};
 
@@ -56,10 +58,8 @@ fn dispatch(
     effects: &mut Vec<Effect>,
 ) -> Result<Reply, Error> {
     match command {
+        Command::Change(change) => change::run(tables, effects, change),
         Command::Bootstrap(request) => Ok(cell::bootstrap::bootstrap(tables, effects, request)),
-        Command::Send(send) => conversation::send::send(tables, effects, send),
-        Command::Post(post) => conversation::post::post(tables, effects, post),
-        Command::MarkRead(mark) => conversation::mark_read::mark_read(tables, effects, mark),
         Command::Acknowledge(acks) => mailbox::acknowledge::acknowledge(tables, effects, acks),
         Command::Sweep(sweep) => removal::sweep::sweep(tables, effects, sweep),
         Command::SweepDue(found) => removal::sweep::sweep_due(tables, effects, found),
@@ -86,46 +86,17 @@ fn dispatch(
         Command::Decommission => Ok(cell::decommission::decommission(tables, effects)),
         Command::ApplyDeliveries(batch) => mailbox::apply_deliveries::apply_deliveries(tables, effects, batch),
         Command::AckDeliveries(settle) => mailbox::ack_deliveries::ack_deliveries(tables, settle),
-        Command::MakeGroup(make) => group::make_group::make_group(tables, effects, make, &[]),
-        Command::ChangeMembers(change) => group::join::change_as_client(tables, effects, change),
         Command::BroadcastHead(broadcast) => group::broadcast_head::broadcast_head(tables, effects, broadcast),
-        Command::Amend(amend) => conversation::amend::amend(tables, effects, amend),
-        Command::RegisterPush(register) => user::push::register(tables, register),
         Command::SettlePushes(settle) => user::push::settle(tables, settle),
-        Command::ReplayPushes(replay) => user::push::replay(tables, effects, replay),
-        Command::Block(block) => user::block::block(tables, effects, block),
-        Command::Hide(hide) => user::hide::hide(tables, effects, hide),
-        Command::Arrange(arrange) => user::arrange::arrange(tables, effects, arrange, Marks::default()),
-        Command::Identified(identified) => identified::run(tables, effects, identified),
-        Command::RevokeTokens(revoke) => user::revoke_tokens::revoke_tokens(tables, effects, revoke),
-        Command::EraseConversation(erase) => removal::erase_conversation::erase_conversation(
-            tables,
-            effects,
-            erase,
-            None,
-            removal::erase_conversation::Sealed::Thaw,
-        ),
-        Command::ForgetConversation(forget) => removal::erase_user::forget_conversation(tables, forget),
-        Command::EraseUser(erase) => removal::erase_user::erase_user(tables, effects, erase, None),
-        Command::SetTimer(set) => conversation::set_timer::set_timer(tables, effects, set),
         Command::RemoveExpired => removal::remove_expired::remove_expired(tables, effects),
-        Command::ShowPresence(show) => user::show_presence::show_presence(tables, effects, show),
-        Command::Pin(pin) => conversation::pin::pin(tables, effects, pin),
-        Command::Rename(rename) => group::rename::rename(tables, effects, rename),
-        Command::Clear(clear) => user::clear::clear(tables, effects, clear),
         Command::FindBlockers(find) => user::block::find_blockers(tables, find),
-        Command::MakeGroupWithout(make, left_out) => group::make_group::make_group(tables, effects, make, left_out),
-        Command::AddWithout(add, left_out) => group::change_members::change_members(tables, effects, add, left_out),
         Command::LimitBacklog(rows) => Ok(cell::change_setting::limit_backlog(tables, *rows)),
         Command::Restore(era, step) => restore::steps::step(tables, effects, *era, step),
         Command::WalkRestored(era) => restore::walk::walk(tables, effects, *era),
         Command::EndResync(era) => Ok(restore::walk::end_resync(tables, effects, *era)),
-        Command::Import(import) => conversation::import::import(tables, effects, import),
         Command::Subscription(command) => subscription::apply(tables, command),
-        Command::Account(account) => user::account::change(tables, effects, account),
-        Command::Conversation(command) => conversation::run(tables, effects, command),
+        Command::CompleteFile(request) => file::complete(tables, request),
+        Command::ForgetFiles(files) => Ok(file::forget(tables, files)),
         Command::Cold(command) => cold::run(tables, effects, command),
-        Command::File(command) => file::run(tables, effects, command),
-        Command::Erasure(command) => removal::run(tables, effects, command),
     }
 }

@@ -256,12 +256,12 @@ fn fingerprint(conversation: ConversationId, sender: usize, mid: MessageId) -> u
 
 #[cfg(test)]
 mod tests {
+    use crate::tests::changes::*;
     use cell_types::{Eseq, UserId};
     use proptest::prelude::*;
     use std::sync::Arc;
 
     use super::*;
-    use crate::record::SendMessage;
     use crate::row::MessageBlock;
     use crate::store::Disk;
     use crate::stored::Message;
@@ -390,8 +390,8 @@ mod tests {
         let lower = 0x1cad_21f7_2c81_017c_u64.wrapping_sub(seed).swap_bytes();
         let mut send = |from, to, upper: u128| {
             let mid = MessageId::from_u128(upper << 64 | u128::from(lower));
-            let send = SendMessage { mid, ..cell.message(from, to, "hello") };
-            cell.apply(Command::Send(send))
+            let send = Sending { mid, ..cell.message(from, to, "hello") };
+            cell.apply(Command::from(send))
         };
         for cseq in 1..=4 {
             assert_eq!(sent(cseq), send("alice", "bob", cseq.into()));

@@ -9,7 +9,7 @@ use crate::{Batch, Chunk};
 pub fn row(input: &[u8]) {
     const KINDS: [fn(&[u8]); 20] = [
         reread::<Bucket>,
-        reread::<Change>,
+        reread::<MemberEvent>,
         reread::<Conversation>,
         reread::<EventBlock>,
         reread::<crate::row::Extent>,
@@ -74,6 +74,9 @@ pub fn segment_part(input: &[u8]) {
 pub fn commands(input: &[u8]) {
     drop(Chunk::decode(input));
     if let Ok(batch) = Batch::decode(input) {
-        assert!(Batch::decode(&batch.encode()).is_ok_and(|again| again == batch), "a batch changed");
+        assert!(
+            Batch::decode(&batch.encode(cell_types::Level::NEWEST)).is_ok_and(|again| again == batch),
+            "a batch changed"
+        );
     }
 }

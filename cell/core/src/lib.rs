@@ -39,7 +39,7 @@ pub mod view;
 mod work;
 
 pub use backlog::BacklogKey;
-pub use command::{ACCEPTED_FOR_MS, INLINE_MEMBERS_MAX};
+pub use command::{ACCEPTED_FOR_MS, INLINE_MEMBERS_MAX, Screening};
 pub use effect::Effect;
 pub use fences::FENCE_LIFETIME;
 pub use hidden::HiddenMessages;

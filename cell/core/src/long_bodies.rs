@@ -123,7 +123,7 @@ mod tests {
     use cell_types::Cseq;
 
     use super::*;
-    use crate::record::{Amend, AmendKind, EraseUser};
+    use crate::record::*;
     use crate::store::{Entity, Row, RowKey};
     use crate::tests::test_cell::*;
 
@@ -136,7 +136,7 @@ mod tests {
     fn amend(cell: &mut TestCell, text: Option<&str>) {
         let mid = cell.message("alice", "bob", "").mid;
         let change = text.map_or(AmendKind::Delete, |text| AmendKind::Edit { mid, body: body(text) });
-        cell.apply(Amend { by: user("alice"), conversation: direct("alice", "bob"), cseq: Cseq::new(1), change });
+        cell.apply(client(user("alice"), Amend::new(direct("alice", "bob"), Cseq::new(1), change)));
     }
 
     #[test]
@@ -167,7 +167,7 @@ mod tests {
         (0..600).for_each(|_| drop(cell.send("alice", "bob", &text)));
         let block = MailboxBlockKey::of(user("bob").key(), Useq::new(20));
         assert!(cell.state.tables.mailboxes.get(&block).unwrap().unwrap().content_len() <= 16 * 128);
-        assert_eq!(cell.apply(EraseUser { user: user("bob") }), crate::Reply::InProgress, "39 MB are too much at once");
+        assert_eq!(cell.apply(EraseUser::new(user("bob"))), crate::Reply::InProgress, "39 MB are too much at once");
         let left = external(&cell);
         assert!(left[0] % 16 == 1 && left.ends_with(&[601]), "{left:?}");
         cell.sweep();

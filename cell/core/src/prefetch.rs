@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use cell_types::{ConversationId, ConversationKind, UserKey};
 
-use crate::record::{Batch, Command};
+use crate::record::{Action, Batch, Command};
 use crate::row::{Conversation, EventBlockKey, GroupKey, GroupViewKey, MailboxBlockKey, MemberKey, MessageBlockKey};
 use crate::store::{Disk, Row, RowKey, Table};
 use crate::tables::Tables;
@@ -61,9 +61,11 @@ impl State {
         };
         for command in &batch.commands {
             match command {
-                Command::Send(send) => add(Kind::Message(send.conversation())),
-                Command::Post(post) => add(Kind::Message(post.message.conversation())),
-                Command::MarkRead(mark) => add(Kind::Receipt(mark.conversation)),
+                Command::Change(change) => match &change.action {
+                    Action::Send(_) => change.conversation().map_or(Ok(()), |id| add(Kind::Message(id))),
+                    Action::MarkRead(mark) => add(Kind::Receipt(mark.conversation)),
+                    _ => Ok(()),
+                },
                 Command::ApplyDeliveries(batch) => batch.records.iter().try_for_each(|record| {
                     add(Kind::Mailbox(MemberKey { user: record.to.key(), conversation: record.conversation }))
                 }),
@@ -207,6 +209,7 @@ impl Plan<'_> {
 
 #[cfg(test)]
 mod tests {
+    use crate::record::*;
     use std::sync::atomic::Ordering;
 
     use super::*;
@@ -225,11 +228,9 @@ mod tests {
         let database = redb::Database::builder().set_cache_size(0).create_with_backend(cell.memory.clone());
         cell.state = State::open(database.unwrap()).unwrap();
         let direct = cell.message("u7", "bob", "new");
-        let to_group = crate::record::SendMessage {
-            to: crate::record::Recipient::Conversation(group),
-            ..cell.message("alice", "alice", "new")
-        };
-        (cell, vec![Command::Send(direct), Command::Send(to_group)])
+        let to_group =
+            Sending { to: crate::record::Recipient::Conversation(group), ..cell.message("alice", "alice", "new") };
+        (cell, vec![Command::from(direct), Command::from(to_group)])
     }
 
     fn prefetch(state: &mut State, commands: &[Command]) {

@@ -1,22 +1,20 @@
 //! The payload of a log entry: a batch of commands with one timestamp from the leader's clock.
 
 mod account;
-mod amend;
-mod backend;
+mod action;
+mod actor;
+mod change;
 mod cold;
-mod conversation;
 mod delivery;
-mod erasure;
-mod file;
-mod group;
-mod identified;
+mod file_actions;
+pub(crate) mod frozen;
+mod group_actions;
 mod import;
-mod moderation;
-mod post;
+mod level7;
+mod message_actions;
 mod profile;
 mod push;
 mod subscription;
-mod timer;
 mod transfer;
 mod user;
 mod user_settings;
@@ -26,8 +24,8 @@ use std::num::NonZeroU32;
 use bytes::Bytes;
 use cell_types::restore::RestoreStep;
 use cell_types::{
-    Body, BootCount, CellName, ClusterId, ConversationId, Cseq, DeviceId, Epoch, Era, Incarnation, KeyRange, Level,
-    MessageId, NodeId, ReplicaName, Timestamp, Useq, UserId, VolumeId,
+    BootCount, CellName, ClusterId, ConversationId, DeviceId, Epoch, Era, FileId, Incarnation, KeyRange, Level, NodeId,
+    ReplicaName, Timestamp, Useq, UserId, VolumeId, numbered,
 };
 use serde::{Deserialize, Serialize};
 
@@ -35,30 +33,28 @@ use crate::Error;
 use crate::stored::{MailboxKind, Setting, SigningKey};
 
 pub use account::{Account, AccountChange};
-pub use amend::{Amend, AmendKind};
-pub use backend::{BackendCommand, ConversationCommand, CreateGroup, DataChange, OpenDirect, UpdateGroup};
+pub use actor::Actor;
+pub use change::{Action, Change, Verdict};
 pub(crate) use cold::BlockDigest;
 pub use cold::{ColdCommand, SealStep};
-pub use conversation::{Pin, Rename};
 pub use delivery::{
     AckDeliveries, ApplyDeliveries, DeliveryAck, DeliveryKind, DeliveryRecord, ForkInfo, ImportedPrefix,
 };
-pub use erasure::ErasureCommand;
-pub use file::{FileCommand, Requester, ReserveFile};
-pub use group::{BroadcastHead, ChangeMembers, MakeGroup};
-pub use identified::{Identified, Join, Marks, ReadAll, Write};
+pub use file_actions::{CompleteFile, ReleaseFile, ReserveFile};
+pub use group_actions::{BroadcastHead, ChangeMembers, DeleteGroup, Join, MakeGroup};
 pub use import::{Import, ImportOutcome, ImportedMessage, Violation};
-pub use moderation::{Moderated, Report, Screened, Screening, Verdict};
-pub use post::{Author, Post};
+pub use message_actions::{
+    Amend, AmendKind, Annotate, DataChange, EndStream, MarkRead, OpenDirect, Pin, Recipient, Report, Resolve, Restrict,
+    SendMessage, SetTimer, Silence, Update,
+};
 pub use push::{RegisterPush, ReplayPushes, SettlePushes, SettledPush};
 pub use subscription::{EventPosition, EventTypes, Subscribed, SubscriptionCommand, SubscriptionKey};
-pub use timer::SetTimer;
 pub use transfer::{
     AbortMove, ForgetRows, FreezeRange, InstallRange, MergeRanges, NoteCopied, OfferRange, RefuseRange, ReleaseRange,
     SplitRange, StageRows, StartMove,
 };
-pub use user::{EraseConversation, EraseUser, ErasedUpto, ForgetConversation, RevokeTokens};
-pub use user_settings::{Arrange, Block, Clear, FindBlockers, Hide, SettingsUpdate, ShowPresence};
+pub use user::{EraseConversation, EraseUser, ErasedUpto, FenceUser, ForgetConversation, RevokeTokens};
+pub use user_settings::{Arrange, Block, Clear, FindBlockers, Hide, ReadAll, SettingsUpdate, ShowPresence};
 
 /// One log entry: many clients' commands, one fsync.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,11 +68,19 @@ pub struct Batch {
 const RECORD_FORMAT: u8 = 1;
 
 impl Batch {
-    /// One byte of format version, then postcard.
-    pub fn encode(&self) -> Bytes {
+    /// One byte of format version, then postcard, for a cell at this level.
+    pub fn encode(&self, level: Level) -> Bytes {
         let mut start = Command::buffer_for(&self.commands);
         start.push(RECORD_FORMAT);
-        postcard::to_extend(self, &mut start).expect("writing to memory cannot fail");
+        if level >= Level::ACTORS {
+            postcard::to_extend(self, &mut start)
+        } else {
+            postcard::to_extend(
+                &(self.stamp, self.commands.iter().map(level7::AtLevel7).collect::<Vec<_>>()),
+                &mut start,
+            )
+        }
+        .expect("writing to memory cannot fail");
         start.into()
     }
 
@@ -108,9 +112,9 @@ const BACKGROUND_WEIGHT_MAX: u64 = 16 << 10;
 impl Command {
     pub fn waiter(&self) -> Waiter<'_> {
         match self {
-            Self::Send(send) => Waiter::User(&send.sender),
-            Self::Post(post) => Waiter::User(&post.message.sender),
-            Self::MarkRead(mark) => Waiter::User(&mark.reader),
+            Self::Change(change) if matches!(change.action, Action::Send(_) | Action::MarkRead(_)) => {
+                change.actor.user().map_or(Waiter::Unknown, Waiter::User)
+            }
             Self::ApplyDeliveries(_) | Self::AckDeliveries(_) | Self::Acknowledge(_) | Self::SettlePushes(_)
                 if self.weight() < BACKGROUND_WEIGHT_MAX =>
             {
@@ -172,87 +176,68 @@ pub(crate) fn content_len(content: &MailboxKind) -> usize {
     128 + content.body_len().or_else(|| Some(content.notice()?.text_len())).unwrap_or(0) + content.data_len()
 }
 
-/// A change to a cell's state. Each has its own file under `command/`. Variants are only appended.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Command {
-    Bootstrap(Bootstrap),
-    Send(SendMessage),
-    MarkRead(MarkRead),
-    Acknowledge(Acknowledge),
-    Sweep(Sweep),
-    ChangeSetting(Setting),
-    Activate(Activate),
-    CompareDigest(CompareDigest),
-    RegisterVolume(RegisterVolume),
-    ReportBoot(ReportBoot),
-    RetireNode(RetireNode),
-    AddSigningKey(SigningKey),
-    RetireSigningKey(RetireSigningKey),
-    SplitRange(SplitRange),
-    MergeRanges(MergeRanges),
-    StartMove(StartMove),
-    NoteCopied(NoteCopied),
-    FreezeRange(FreezeRange),
-    AbortMove(AbortMove),
-    ReleaseRange(ReleaseRange),
-    ForgetRows(ForgetRows),
-    OfferRange(OfferRange),
-    StageRows(StageRows),
-    InstallRange(InstallRange),
-    RefuseRange(RefuseRange),
-    /// Permanently decommissions the cell. Refused while the cell owns, sends, receives or deletes a range.
-    Decommission,
-    ApplyDeliveries(ApplyDeliveries),
-    AckDeliveries(AckDeliveries),
-    MakeGroup(MakeGroup),
-    ChangeMembers(ChangeMembers),
-    BroadcastHead(BroadcastHead),
-    Amend(Amend),
-    RegisterPush(RegisterPush),
-    SettlePushes(SettlePushes),
-    ReplayPushes(ReplayPushes),
-    Block(Block),
-    Hide(Hide),
-    Arrange(Arrange),
-    RevokeTokens(RevokeTokens),
-    EraseConversation(EraseConversation),
-    ForgetConversation(ForgetConversation),
-    EraseUser(EraseUser),
-    SetTimer(SetTimer),
-    /// Removes expired bodies, up to the limit of one log entry.
-    RemoveExpired,
-    ShowPresence(ShowPresence),
-    Pin(Pin),
-    Rename(Rename),
-    Clear(Clear),
-    FindBlockers(FindBlockers),
-    /// Makes a group, but leaves out the listed users, who block its maker. A retry may list others.
-    MakeGroupWithout(MakeGroup, Vec<UserId>),
-    /// The same for adding members.
-    AddWithout(ChangeMembers, Vec<UserId>),
-    /// Sets how many rows the backlog of deliveries to other cells may have.
-    LimitBacklog(NonZeroU32),
-    /// A planner's step of the restore of this era.
-    Restore(Era, RestoreStep),
-    /// Proposed by the leader: continues the resync or the sweep of this era by a few hundred users or conversations.
-    WalkRestored(Era),
-    /// Proposed by the leader: the other cells have acknowledged everything that the resync of this era sent.
-    EndResync(Era),
-    Import(Import),
-    Subscription(SubscriptionCommand),
-    /// A profile, a ban, or the start or end of an erasure job.
-    Account(Account),
-    /// The backend's commands, moderated commands and reports.
-    Conversation(Box<ConversationCommand>),
-    File(Box<FileCommand>),
-    Erasure(Box<ErasureCommand>),
-    /// Every send, from [`Level::TAGGED_RECORDS`] on. The other variants of a send remain for older log entries.
-    Post(#[serde(with = "cell_types::tagged")] Box<Post>),
-    Identified(Box<Identified>),
-    /// Sweeps the entities that a [`crate::SweepScan`] has found, or without any, those that are marked. Those that exceed the limit of
-    /// one log entry stay marked, and the reply is [`crate::Reply::InProgress`].
-    SweepDue(Vec<Bytes>),
-    Cold(Box<ColdCommand>),
+numbered! {
+    /// One command of a log entry. [`frozen`] reads the numbers that are missing here.
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    pub enum Command {
+        /// Everything that a user, the backend or an administrator asks for. The other commands are the cluster's own.
+        Change(Box<Change>) = 65,
+        Bootstrap(Bootstrap) = 0,
+        Acknowledge(Acknowledge) = 3,
+        Sweep(Sweep) = 4,
+        ChangeSetting(Setting) = 5,
+        Activate(Activate) = 6,
+        CompareDigest(CompareDigest) = 7,
+        RegisterVolume(RegisterVolume) = 8,
+        ReportBoot(ReportBoot) = 9,
+        RetireNode(RetireNode) = 10,
+        AddSigningKey(SigningKey) = 11,
+        RetireSigningKey(RetireSigningKey) = 12,
+        SplitRange(SplitRange) = 13,
+        MergeRanges(MergeRanges) = 14,
+        StartMove(StartMove) = 15,
+        NoteCopied(NoteCopied) = 16,
+        FreezeRange(FreezeRange) = 17,
+        AbortMove(AbortMove) = 18,
+        ReleaseRange(ReleaseRange) = 19,
+        ForgetRows(ForgetRows) = 20,
+        OfferRange(OfferRange) = 21,
+        StageRows(StageRows) = 22,
+        InstallRange(InstallRange) = 23,
+        RefuseRange(RefuseRange) = 24,
+        /// Permanently decommissions the cell. Refused while the cell owns, sends, receives or deletes a range.
+        Decommission = 25,
+        ApplyDeliveries(ApplyDeliveries) = 26,
+        AckDeliveries(AckDeliveries) = 27,
+        BroadcastHead(BroadcastHead) = 30,
+        SettlePushes(SettlePushes) = 33,
+        /// Removes expired bodies, up to the limit of one log entry.
+        RemoveExpired = 43,
+        FindBlockers(FindBlockers) = 48,
+        /// Sets how many rows the backlog of deliveries to other cells may have.
+        LimitBacklog(NonZeroU32) = 51,
+        /// A planner's step of the restore of this era.
+        Restore(Era, RestoreStep) = 52,
+        /// Proposed by the leader: continues the resync or the sweep of this era by a few hundred users or conversations.
+        WalkRestored(Era) = 53,
+        /// Proposed by the leader: the other cells have acknowledged everything that the resync of this era sent.
+        EndResync(Era) = 54,
+        Subscription(SubscriptionCommand) = 56,
+        /// Sweeps the entities that a [`crate::SweepScan`] has found, or without any, those that are marked. Those that exceed the limit of
+        /// one log entry stay marked, and the reply is [`crate::Reply::InProgress`].
+        SweepDue(Vec<Bytes>) = 63,
+        Cold(Box<ColdCommand>) = 64,
+        CompleteFile(Box<CompleteFile>) = 66,
+        /// Proposed by the leader: the bytes of these discarded files are deleted from the store.
+        ForgetFiles(Vec<(ConversationId, FileId)>) = 67,
+    }
+    else frozen::read
+}
+
+impl From<Change> for Command {
+    fn from(change: Change) -> Self {
+        Self::Change(Box::new(change))
+    }
 }
 
 /// Bootstraps a cell with its identity and ranges. It is the cell's first command, and a repeat changes nothing.
@@ -267,44 +252,6 @@ pub struct Bootstrap {
     pub initial_members: Vec<(ReplicaName, VolumeId, NodeId)>,
     /// The desired number of voters: 1, 3 or 5.
     pub voters: u32,
-}
-
-/// The destination of a message. Both ways of addressing a direct conversation are equivalent.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Recipient {
-    User(UserId),
-    Conversation(ConversationId),
-}
-
-impl Recipient {
-    /// The conversation that a message of this sender goes into.
-    pub fn conversation(&self, sender: &UserId) -> ConversationId {
-        match self {
-            Self::User(other) => ConversationId::direct(sender, other),
-            Self::Conversation(id) => *id,
-        }
-    }
-}
-
-/// Stores, numbers and delivers a message. Runs at the conversation's home.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SendMessage {
-    pub sender: UserId,
-    pub to: Recipient,
-    pub mid: MessageId,
-    pub body: Body,
-    /// The message is applied only if the sender's message with this ID is already in the conversation.
-    pub after: Option<MessageId>,
-    /// The message that this one answers.
-    pub re: Option<Cseq>,
-}
-
-/// Raises a member's read watermark, clamped to the head. Runs at the conversation's home.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MarkRead {
-    pub reader: UserId,
-    pub conversation: ConversationId,
-    pub upto: Cseq,
 }
 
 /// The device acks since the last flush. Runs at the users' home.

@@ -50,7 +50,7 @@ pub(crate) use extent::{BlockMark, ExtentKey, FrameMark, Part};
 pub use extent::{Extent, Place, Secret};
 pub(crate) use file::{Discarded, DiscardedKey, Evidence, File, FileKey, Held, Holder, HolderKey, Uploading};
 pub(crate) use group::{
-    Change, ChangeKey, FormerKey, Group, GroupKey, GroupMember, GroupView, GroupViewKey, RequestRecord,
+    ChangeKey, FormerKey, Group, GroupKey, GroupMember, GroupView, GroupViewKey, MemberEvent, RequestRecord,
 };
 pub(crate) use group_details::{Deletion, GroupDetails, GroupDetailsKey, GroupUpdate, GroupUpdateKey};
 pub(crate) use head_broadcast::{HeadBroadcast, HeadBroadcastKey};

@@ -106,7 +106,7 @@ mod tests {
     use cell_types::Cseq;
 
     use super::*;
-    use crate::record::{Amend, AmendKind};
+    use crate::record::*;
     use crate::tests::test_cell::*;
     use crate::{Command, Reply};
 
@@ -164,12 +164,7 @@ mod tests {
     fn a_deleted_body_leaves_the_mailboxes_without_a_scan_also_after_a_restart() {
         let mut cell = chatting();
         assert!(!cell.state.has_sweep_marks());
-        cell.apply(Amend {
-            by: user("u1"),
-            conversation: direct("u1", "u2"),
-            cseq: Cseq::new(1),
-            change: AmendKind::Delete,
-        });
+        cell.apply(client(user("u1"), Amend::new(direct("u1", "u2"), Cseq::new(1), AmendKind::Delete)));
         cell.replace_by_snapshot();
         let is_scrubbed =
             |cell: &TestCell| cell.state.tables.users.get(&user("u2").key()).unwrap().unwrap().withdrawn.is_empty();

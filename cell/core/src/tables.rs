@@ -17,11 +17,11 @@ use crate::cell::{Cell, Position};
 use crate::expiry_index::ExpiryIndex;
 use crate::fences::Fence;
 use crate::row::{
-    ActivityKey, Ban, BanKey, Bucket, BucketKey, ByTag, Change, ChangeKey, Conversation, DeliveredReceiptKey,
-    Discarded, DiscardedKey, Erasure, ErasureKey, EventBlock, EventBlockKey, Expiry, ExpiryKey, Extent, ExtentKey,
-    File, FileKey, Group, GroupDetails, GroupDetailsKey, GroupKey, GroupUpdate, GroupUpdateKey, GroupView,
-    GroupViewKey, HeadBroadcast, HeadBroadcastKey, Held, Holder, HolderKey, LabelsKey, ListedKey, LongBody,
-    LongBodyKey, MailboxBlock, MailboxBlockKey, Member, MemberKey, MemberSettings, MemberSettingsKey, Mentioned,
+    ActivityKey, Ban, BanKey, Bucket, BucketKey, ByTag, ChangeKey, Conversation, DeliveredReceiptKey, Discarded,
+    DiscardedKey, Erasure, ErasureKey, EventBlock, EventBlockKey, Expiry, ExpiryKey, Extent, ExtentKey, File, FileKey,
+    Group, GroupDetails, GroupDetailsKey, GroupKey, GroupUpdate, GroupUpdateKey, GroupView, GroupViewKey,
+    HeadBroadcast, HeadBroadcastKey, Held, Holder, HolderKey, LabelsKey, ListedKey, LongBody, LongBodyKey,
+    MailboxBlock, MailboxBlockKey, Member, MemberEvent, MemberKey, MemberSettings, MemberSettingsKey, Mentioned,
     MentionedKey, MessageBlock, MessageBlockKey, Outbox, OutboxKey, OwnReadKey, OwnRequestsKey, Pending, PendingKey,
     PendingReceipt, PendingSettings, PendingSettingsKey, ProfileKey, PushKey, Pushes, ReadReceiptKey, Replies,
     RepliesKey, Requests, RequestsKey, Restrictions, RestrictionsKey, Segment, SegmentId, SettingsView,
@@ -136,7 +136,7 @@ tables! {
     read_receipts: ReadReceiptKey, PendingReceipt;
     delivered_receipts: DeliveredReceiptKey, PendingReceipt;
     groups: GroupKey, Group;
-    member_changes: ChangeKey, Change;
+    member_changes: ChangeKey, MemberEvent;
     group_views: GroupViewKey, GroupView;
     head_broadcasts: HeadBroadcastKey, HeadBroadcast;
     signing_keys: SigningKeyId, SigningKey;

@@ -1,6 +1,7 @@
 //! Tests that span several commands, and what all tests of this crate share.
 
 mod apps;
+pub(crate) mod changes;
 mod cold;
 mod describe;
 mod erasure;
@@ -8,13 +9,12 @@ mod files;
 mod golden;
 mod golden_accounts;
 mod golden_backend;
+mod golden_commands;
 mod golden_files;
 mod golden_restore;
-mod golden_views;
 pub(crate) mod import;
 mod large_groups;
 mod moderation;
-mod post;
 mod properties;
 mod subscriptions;
 pub(crate) mod test_cell;

@@ -1,7 +1,7 @@
 //! Estimates the work that a command leaves for the next checkpoint and for a replay after a crash. That decides when a
 //! checkpoint starts.
 
-use crate::record::{FileCommand, content_len};
+use crate::record::{Action, content_len};
 use crate::tables::Tables;
 use crate::{Command, Effect};
 
@@ -55,15 +55,7 @@ pub(crate) fn of(command: &Command, effects: &[Effect], tables: &mut Tables, row
 /// The number of messages that a command imports.
 pub(crate) fn imported(command: &Command) -> usize {
     match command {
-        Command::Import(import) => import.messages.len(),
-        Command::Erasure(command) => match &**command {
-            crate::record::ErasureCommand::Import(import, ..) => import.messages.len(),
-            _ => 0,
-        },
-        Command::File(command) => match &**command {
-            FileCommand::Import(import, _) => import.messages.len(),
-            _ => 0,
-        },
+        Command::Change(change) if let Action::Import(import) = &change.action => import.messages.len(),
         _ => 0,
     }
 }
@@ -83,7 +75,7 @@ mod tests {
     use cell_types::{Cseq, Epoch, KeyRange, MemberChange, MessageId};
 
     use super::*;
-    use crate::record::{Amend, AmendKind, ChangeMembers, ForgetRows, Recipient, SendMessage, Sweep};
+    use crate::record::*;
     use crate::tests::test_cell::*;
 
     fn work(cell: &mut TestCell, command: Command) -> (u64, u64) {
@@ -118,14 +110,14 @@ mod tests {
         }
         let react = |cseq| {
             let change = AmendKind::React { reaction: "+".parse().unwrap(), on: true };
-            Amend { by: user("bob"), conversation: direct("alice", "bob"), cseq: Cseq::new(cseq), change }
+            client(user("bob"), Amend::new(direct("alice", "bob"), Cseq::new(cseq), change))
         };
         let (_, first) = work(&mut cell, react(1).into());
         assert!((300_000..330_000).contains(&first), "{first}");
         cell.apply(react(2));
         assert!(cell.state.since_checkpoint().1 < first + 1_000, "the block is written once");
         cell.send("alice", "bob", &text);
-        let alike = Command::Send(cell.message("alice", "bob", &text));
+        let alike = Command::from(cell.message("alice", "bob", &text));
         assert!(work(&mut cell, alike).1 < 61_000);
     }
 
@@ -134,7 +126,7 @@ mod tests {
         let mut cell = TestCell::new();
         let group = cell.group_of(5_000);
         let remove = members("alice", group, MemberChange::Remove, &["nobody"]);
-        let (_, bytes) = work(&mut cell, ChangeMembers { mid: Some(MessageId::from_u128(9)), ..remove }.into());
+        let (_, bytes) = work(&mut cell, Membership { mid: Some(MessageId::from_u128(9)), ..remove }.into());
         assert!(bytes * COPIES > 500_000, "{bytes}");
     }
 
@@ -142,8 +134,8 @@ mod tests {
     fn a_list_of_users_counts_for_what_it_takes_of_the_log() {
         let mut cell = TestCell::new();
         let users = (0..256).map(|number| user(&format!("{number:0128}"))).collect();
-        let remove = ChangeMembers { users, ..members("alice", cell.group_of(2), MemberChange::Remove, &[]) };
-        let len = postcard::to_vec(&remove).unwrap().len() as u64;
+        let remove = Membership { users, ..members("alice", cell.group_of(2), MemberChange::Remove, &[]) };
+        let len = postcard::to_vec(&remove.users).unwrap().len() as u64;
         assert!(work(&mut cell, remove.into()).1 >= len);
     }
 
@@ -154,7 +146,7 @@ mod tests {
         cell.send_to_group(conversation, "alice", "hello");
         let react = |number: u32| {
             let change = AmendKind::React { reaction: "+".parse().unwrap(), on: true };
-            Amend { by: user(&format!("u{number}")), conversation, cseq: Cseq::new(1), change }
+            client(user(&format!("u{number}")), Amend::new(conversation, Cseq::new(1), change))
         };
         (1..99).for_each(|number| drop(cell.apply(react(number))));
         let (_, bytes) = work(&mut cell, react(99).into());
@@ -179,10 +171,10 @@ mod tests {
     fn a_message_to_a_group_counts_for_all_its_mailboxes() {
         let (mut cell, text) = (TestCell::new(), "x".repeat(172));
         cell.send("alice", "bob", "hello");
-        let direct = Command::Send(cell.message("alice", "bob", &text));
+        let direct = Command::from(cell.message("alice", "bob", &text));
         assert_eq!(work(&mut cell, direct.clone()), (1, direct.weight()));
         let to = Recipient::Conversation(cell.group_of(240));
-        let send = SendMessage { to, ..cell.message("alice", "alice", &text) };
-        assert_eq!(work(&mut cell, Command::Send(send)), (80, 80 * 300));
+        let send = Sending { to, ..cell.message("alice", "alice", &text) };
+        assert_eq!(work(&mut cell, Command::from(send)), (80, 80 * 300));
     }
 }

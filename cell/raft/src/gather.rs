@@ -67,14 +67,17 @@ impl Gatherer {
 
 #[cfg(test)]
 mod tests {
-    use cell_core::record::{AckDeliveries, MarkRead};
+    use cell_core::record::{AckDeliveries, Actor, Change, MarkRead};
     use cell_types::{ConversationId, Cseq, UserId};
 
     use super::*;
 
     fn read(reader: &str) -> Command {
         let reader: UserId = reader.parse().unwrap();
-        Command::MarkRead(MarkRead { conversation: ConversationId::direct(&reader, &reader), reader, upto: Cseq::ZERO })
+        Command::from(Change::new(
+            Actor::User(reader.clone()),
+            MarkRead::new(ConversationId::direct(&reader, &reader), Cseq::ZERO),
+        ))
     }
 
     #[test]

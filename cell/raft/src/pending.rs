@@ -97,7 +97,7 @@ impl<T> Pending<T> {
 mod tests {
     use std::iter::repeat_n;
 
-    use cell_core::record::{Recipient, SendMessage};
+    use cell_core::record::{Actor, Change, Recipient, SendMessage};
     use cell_types::{Body, ConversationId, MessageId, UserId};
 
     use super::*;
@@ -108,7 +108,7 @@ mod tests {
 
     fn send(to: ConversationId, body_len: usize) -> Command {
         let (to, body) = (Recipient::Conversation(to), Body::from_checked("1".repeat(body_len).into()));
-        Command::Send(SendMessage { sender: alice(), to, mid: MessageId::from_u128(1), body, after: None, re: None })
+        Command::from(Change::new(Actor::User(alice()), SendMessage::new(to, MessageId::from_u128(1), body)))
     }
 
     #[test]

@@ -19,7 +19,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use cell_core::{Batch, Command, Reply};
-use cell_types::Timestamp;
+use cell_types::{Level, Timestamp};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesOrdered;
 use openraft::errors::{ClientWriteError, ForwardReason};
@@ -224,13 +224,13 @@ struct Entry {
     is_bulk: bool,
 }
 
-/// Runs until it is dropped. `stamp` returns the log time for a new entry. While it returns `None`, commands are
+/// Runs until it is dropped. `stamp` returns the log time and the feature level for a new entry. While it returns `None`, commands are
 /// refused.
 pub(crate) async fn run(
     waiting: Queues,
     raft: openraft::Raft<TypeConfig, Machine>,
     machine: Machine,
-    stamp: impl Fn() -> Option<Timestamp>,
+    stamp: impl Fn() -> Option<(Timestamp, Level)>,
 ) {
     let Queues { mut normal, mut overtaking, effort_limit } = waiting;
     let mut arrived = Vec::new();
@@ -322,10 +322,15 @@ fn refuse_stale(pending: &mut Pending<Ticket>) {
     stale.for_each(|ticket| ticket.reply(Err(Unavailable::Overloaded)));
 }
 
-fn pack(pending: &mut Pending<Ticket>, effort_max: usize, stamp: Timestamp) -> Entry {
+fn pack(pending: &mut Pending<Ticket>, effort_max: usize, (stamp, level): (Timestamp, Level)) -> Entry {
     let (commands, tickets) = pending.pack(effort_max);
     let is_bulk = commands.iter().any(Command::is_bulk);
-    Entry { encoded: EncodedBatch::proposed(Batch { stamp, commands }), tickets, first_try: Instant::now(), is_bulk }
+    Entry {
+        encoded: EncodedBatch::proposed(Batch { stamp, commands }, level),
+        tickets,
+        first_try: Instant::now(),
+        is_bulk,
+    }
 }
 
 /// Submits the entry to openraft immediately, to keep the order. The returned future yields its outcome.

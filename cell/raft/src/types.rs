@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use cell_core::{Batch, LogPosition, Reply};
-use cell_types::{NodeId, ReplicaName};
+use cell_types::{Level, NodeId, ReplicaName};
 use openraft::alias::{CommittedLeaderIdOf, EntryOf, LogIdOf, SnapshotMetaOf, StoredMembershipOf, VoteOf};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -55,8 +55,11 @@ pub(crate) struct EncodedBatch {
 }
 
 impl EncodedBatch {
-    pub(crate) fn proposed(batch: Batch) -> Self {
-        Self { bytes: batch.encode(), stored: Bytes::new(), decoded: Some(Arc::new(Mutex::new(Some(batch)))) }
+    /// Below the newest level, the proposer applies what it decodes, as every other replica does.
+    pub(crate) fn proposed(batch: Batch, level: Level) -> Self {
+        let bytes = batch.encode(level);
+        let decoded = (level == Level::NEWEST).then(|| Arc::new(Mutex::new(Some(batch))));
+        Self { bytes, stored: Bytes::new(), decoded }
     }
 
     pub(crate) fn received(bytes: Bytes) -> Self {

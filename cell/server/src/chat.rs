@@ -7,4 +7,3 @@ pub(crate) mod overview;
 pub mod pushes;
 pub(crate) mod subscriptions;
 pub(crate) mod transfer;
-pub mod users;

@@ -13,3 +13,4 @@ pub(crate) mod shares;
 pub mod standing;
 pub(crate) mod traces;
 pub(crate) mod vital;
+pub mod workers;

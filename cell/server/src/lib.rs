@@ -10,7 +10,7 @@
 //! A module imports only from layers with a lower number. To call upwards, it declares a trait that the higher module
 //! implements, as `home::ReplySink` does. `e2e/conventions/tests/conventions/layers.rs` reads this list and enforces it outside tests.
 //!
-//! 1. `render`, `meters`, `log_limit`, `vital`, `budget`, `traces`, `cell_view`, `capacity`, `file_url`, `shares`, `standing`: stored types as JSON, metrics, log rate limiting, tasks that must not exit, shares of memory and disk, spans, what a gateway needs from a cell, capacity measurements, signed URLs, users' shares of pools, and whether the cluster is a guest.
+//! 1. `render`, `workers`, `meters`, `log_limit`, `vital`, `budget`, `traces`, `cell_view`, `capacity`, `file_url`, `shares`, `standing`: stored types as JSON, metrics, log rate limiting, tasks that must not exit, shares of memory and disk, spans, what a gateway needs from a cell, capacity measurements, signed URLs, users' shares of pools, and whether the cluster is a guest.
 //! 2. `application`, `peers`, `health`: the application's rules and endpoints, connections between processes, and liveness and readiness.
 //! 3. `gossip`, `halt`: the cell descriptors, and stopping a cell that is fenced or rolled back.
 //! 4. `rpc`: calls to a cell's leader, and routing of server API requests.
@@ -25,7 +25,7 @@
 //! 13. `token_key`, `capacity_monitor`: the token key in use, and the sampling of CPU time and growth.
 //! 14. `admin`, `gateway_admin`, `site`: the admin API of a replica and of a gateway, and the chat page.
 //! 15. `options`: the flags.
-//! 16. `ops`, `users`, `offline`: the metrics port and logs, user data, and backups without a cluster.
+//! 16. `ops`, `offline`: the metrics port and logs, and backups without a cluster.
 //! 17. `run`: the process.
 
 pub mod chat;

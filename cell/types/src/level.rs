@@ -39,6 +39,8 @@ impl Level {
     pub const APPS: Self = Self(7);
     /// An erasure can pass over sealed history, a search can skip it, and lost messages have placeholders.
     pub const UNREADABLE_HISTORY: Self = Self(8);
+    /// Every change is one tagged command with its actor.
+    pub const ACTORS: Self = Self(8);
 
     /// The lowest level at which a cell serves, and that a peer must support. Below it, a replica only replays, replicates and raises
     /// its level. Only `cell/core` and storage know the lower levels.

@@ -24,6 +24,7 @@ pub mod message_id;
 pub mod moves;
 pub mod names;
 pub mod notice;
+pub mod numbered;
 pub mod origin;
 pub mod placement;
 pub mod planted;
@@ -43,6 +44,7 @@ pub mod text;
 pub mod time;
 pub mod ttl;
 pub mod user;
+pub mod user_step;
 
 pub use audience::Audience;
 pub use backoff::Backoff;

@@ -69,6 +69,17 @@ pub fn next<'de, T: Deserialize<'de>, A: SeqAccess<'de>>(fields: &mut A) -> Resu
     fields.next_element()?.ok_or_else(|| A::Error::custom("a tagged struct is truncated"))
 }
 
+/// Reads one optional field. `None` after the last.
+#[doc(hidden)]
+pub fn read_field<'de, T, A: SeqAccess<'de>>(
+    value: &mut T,
+    fields: &mut A,
+    read: impl FnOnce(&mut T, u8, &mut A) -> Result<(), A::Error>,
+) -> Result<Option<()>, A::Error> {
+    let tag = next(fields)?;
+    (tag != 0).then(|| read(value, tag, fields)).transpose()
+}
+
 #[doc(hidden)]
 pub fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
@@ -79,16 +90,16 @@ pub fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 /// `nested` lists required fields that are tagged themselves.
 #[macro_export]
 macro_rules! tagged {
-    ($type:ident { $($required:ident),+ $(; nested $($nested:ident),+)? ; $($tag:literal $optional:ident),+ $(,)? }) => {
+    ($type:ident { $($required:ident),* $(; nested $($nested:ident),+)? ; $($tag:literal $optional:ident),* $(,)? }) => {
         impl $crate::tagged::Tagged for $type {
             fn write<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
                 // postcard does not write the length of a tuple.
                 let mut fields = serializer.serialize_tuple(usize::MAX)?;
-                $(serde::ser::SerializeTuple::serialize_element(&mut fields, &self.$required)?;)+
+                $(serde::ser::SerializeTuple::serialize_element(&mut fields, &self.$required)?;)*
                 $($(serde::ser::SerializeTuple::serialize_element(&mut fields, &$crate::tagged::nested(&self.$nested))?;)+)?
                 $(if !$crate::tagged::is_default(&self.$optional) {
                     serde::ser::SerializeTuple::serialize_element(&mut fields, &(u8::to_le($tag), &self.$optional))?;
-                })+
+                })*
                 serde::ser::SerializeTuple::serialize_element(&mut fields, &0_u8)?;
                 serde::ser::SerializeTuple::end(fields)
             }
@@ -104,17 +115,17 @@ macro_rules! tagged {
 
                     fn visit_seq<A: serde::de::SeqAccess<'de>>(self, mut fields: A) -> Result<$type, A::Error> {
                         let mut value = $type {
-                            $($required: $crate::tagged::next(&mut fields)?,)+
+                            $($required: $crate::tagged::next(&mut fields)?,)*
                             $($($nested: $crate::tagged::next_nested(&mut fields)?,)+)?
-                            $($optional: Default::default(),)+
+                            $($optional: Default::default(),)*
                         };
-                        loop {
-                            match $crate::tagged::next::<u8, A>(&mut fields)? {
-                                0 => return Ok(value),
-                                $($tag => value.$optional = $crate::tagged::next(&mut fields)?,)+
-                                tag => return Err(serde::de::Error::custom(format_args!("unknown field {tag}"))),
+                        while let Some(()) = $crate::tagged::read_field(&mut value, &mut fields, |_value, tag, _fields| {
+                            match tag {
+                                $($tag => $crate::tagged::next(_fields).map(|field| _value.$optional = field),)*
+                                tag => Err(serde::de::Error::custom(format_args!("unknown field {tag}"))),
                             }
-                        }
+                        })? {}
+                        Ok(value)
                     }
                 }
                 deserializer.deserialize_tuple(usize::MAX, Fields)

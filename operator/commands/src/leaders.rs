@@ -1,10 +1,10 @@
 //! Makes the calls of an export or an erasure on the admin port.
 
-use cell_admin::users::{BackupNote, ErasedConversation, ErasedPart, Leaders, Page, Undelivered, UserDetails};
-use cell_types::{ConversationId, Cseq, PlacementKey, UserId};
+use cell_admin::users::{Leaders, StepCall, UserStep};
+use cell_types::UserId;
+use serde::de::DeserializeOwned;
 
 use crate::homes::{Cells, Homes};
-use crate::note::NoteOutcome;
 
 impl<C: Cells> Leaders for Homes<C> {
     type Error = anyhow::Error;
@@ -13,55 +13,12 @@ impl<C: Cells> Leaders for Homes<C> {
         anyhow::Error::new(error).context(format!("{what} is malformed"))
     }
 
-    async fn revoke_tokens(&mut self, user: &UserId) -> anyhow::Result<BackupNote> {
-        let revoked = self.call(user.placement(), async |home| NoteOutcome::of(home.revoke_tokens(user, None).await));
-        Ok(revoked.await?.note())
-    }
-
-    async fn describe_user(&mut self, user: &UserId, after: Option<ConversationId>) -> anyhow::Result<UserDetails> {
-        self.call(user.placement(), async |home| home.describe_user(user, after).await).await
-    }
-
-    async fn list_undelivered(&mut self, user: &UserId, from: PlacementKey) -> anyhow::Result<Undelivered> {
-        self.call(from, async |owner| owner.list_undelivered(user, from).await).await
-    }
-
-    async fn list_messages(
-        &mut self,
-        user: &UserId,
-        conversation: ConversationId,
-        after: Option<u64>,
-    ) -> anyhow::Result<Page> {
-        self.call(conversation.home(), async |home| home.list_messages(user, conversation, after).await).await
-    }
-
-    async fn list_members(
-        &mut self,
-        user: &UserId,
-        conversation: ConversationId,
-        after: Option<u64>,
-    ) -> anyhow::Result<Page> {
-        self.call(conversation.home(), async |home| home.list_members(user, conversation, after).await).await
-    }
-
-    async fn erase_conversations(
-        &mut self,
-        user: &UserId,
-        parts: &[(ConversationId, Cseq)],
-    ) -> anyhow::Result<Vec<ErasedPart>> {
-        let before = self.erased_at;
-        self.call_each(
-            parts,
-            |(conversation, _)| conversation.home(),
-            async |home, (conversation, after)| home.erase_conversation(user, *conversation, *after, before).await,
-        )
-        .await
-    }
-
-    async fn erase_user(&mut self, user: &UserId, conversations: &[ErasedConversation]) -> anyhow::Result<BackupNote> {
-        let before = self.erased_at;
-        let erased = self
-            .call(user.placement(), async |home| NoteOutcome::of(home.erase_user(user, conversations, before).await));
-        Ok(erased.await?.note())
+    async fn steps<T: DeserializeOwned>(&mut self, user: &UserId, steps: Vec<UserStep>) -> anyhow::Result<Vec<T>> {
+        let calls: Vec<_> =
+            steps.into_iter().map(|step| StepCall { user: user.clone(), step, before: self.erased_at }).collect();
+        if let [call] = &calls[..] {
+            return Ok(vec![self.call(call.step.placement(user), async |home| home.user_step(call).await).await?]);
+        }
+        self.call_each(&calls, |call| call.step.placement(user), async |home, call| home.user_step(call).await).await
     }
 }

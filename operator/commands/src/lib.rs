@@ -18,7 +18,6 @@ pub mod files;
 mod homes;
 mod leaders;
 mod locate;
-mod note;
 pub mod promote;
 mod pushes;
 pub mod restore;

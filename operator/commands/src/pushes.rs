@@ -1,5 +1,6 @@
 //! `users pushes`: lists and retries the notifications that no provider accepted.
 
+use cell_admin::users::{DeadPush, Leaders, UserStep};
 use operator_terminal::amount::counted;
 use operator_terminal::output::print_line;
 
@@ -8,7 +9,7 @@ use crate::homes::{Cells, Homes};
 
 pub(super) async fn pushes(mut homes: Homes<impl Cells>, args: &PushesArgs) -> anyhow::Result<()> {
     let user = &args.user;
-    let dead = homes.call(user.placement(), async |home| home.dead_pushes(user).await).await?;
+    let dead: Vec<DeadPush> = homes.step(user, UserStep::DeadPushes).await?;
     for push in &dead {
         let minutes = crate::now().since(push.at).as_secs() / 60;
         print_line(format_args!("{}  {minutes} min ago  {}", push.device, push.why))?;
@@ -18,7 +19,7 @@ pub(super) async fn pushes(mut homes: Homes<impl Cells>, args: &PushesArgs) -> a
         print_line(format_args!("{count} failed permanently"))?;
         return Ok(());
     }
-    homes.call(user.placement(), async |home| home.replay_pushes(user).await).await?;
+    homes.step::<()>(user, UserStep::ReplayPushes).await?;
     print_line(format_args!(
         "{count} queued for retry, except for messages that are already delivered or more than a day old"
     ))?;

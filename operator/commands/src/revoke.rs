@@ -1,20 +1,18 @@
 //! `users revoke`: revokes all tokens that were issued to a user so far.
 
-use anyhow::bail;
+use cell_admin::users::{BackupNote, Leaders, UserStep};
+use cell_types::Timestamp;
 use operator_terminal::output::print_line;
 
 use crate::cli::RevokeArgs;
 use crate::homes::{Cells, Homes};
-use crate::note::NoteOutcome;
 
 pub(super) async fn revoke(mut homes: Homes<impl Cells>, args: &RevokeArgs) -> anyhow::Result<()> {
     let (user, device) = (&args.user, args.device.as_ref());
-    let before =
-        match homes.call(user.placement(), async |home| NoteOutcome::of(home.revoke_tokens(user, device).await)).await?
-        {
-            NoteOutcome::Stored(before) => before,
-            NoteOutcome::NotStored(why) => bail!("{why}"),
-        };
+    let (before, note): (Timestamp, _) = homes.step(user, UserStep::RevokeTokens { device: device.cloned() }).await?;
+    if let BackupNote::Missing(why) = note {
+        anyhow::bail!("{why}; run the command again");
+    }
     let subject = device.map_or_else(|| user.to_string(), |device| format!("{user} on {device}"));
     let seconds = before.since(crate::now()).as_millis().div_ceil(1_000);
     print_line(format_args!(

@@ -5,7 +5,7 @@ use std::io::Write;
 use std::time::Duration;
 
 use cell_admin::Client;
-use cell_admin::users::{SearchResults, UserConversation};
+use cell_admin::users::{SearchResults, StepCall, UserConversation, UserStep};
 use cell_types::{ConversationId, UserId};
 use operator_terminal::progress::Progress;
 use tokio::time::sleep;
@@ -29,7 +29,8 @@ pub(crate) async fn search(
     while let Some(from) = rest {
         let percent = from.home().get() / (u64::MAX / 100);
         progress.draw(&format!("searching all conversations: {percent} %"), &format!("{} tenths", percent / 10))?;
-        let call = async |owner: &Client| owner.search_conversations(user, from).await;
+        let call =
+            async |owner: &Client| owner.user_step(&StepCall::new(user.clone(), UserStep::Search { from })).await;
         let SearchResults { conversations, next } = match homes.call(from.home(), call).await {
             Err(error) if error.is::<Unavailable>() => {
                 let notice = format!("search paused, retrying for up to {} s: {error}", OUTAGE_TIMEOUT.as_secs());

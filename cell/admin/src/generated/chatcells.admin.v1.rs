@@ -329,230 +329,17 @@ pub struct RetireRequest {
     pub fence: ::core::option::Option<Fence>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct RevokeTokensRequest {
+pub struct UserStepRequest {
     #[prost(message, optional, tag = "1")]
     pub fence: ::core::option::Option<Fence>,
-    #[prost(string, tag = "2")]
-    pub user: ::prost::alloc::string::String,
-    /// Only where this device shows them.
-    #[prost(string, optional, tag = "3")]
-    pub device: ::core::option::Option<::prost::alloc::string::String>,
-}
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct RevokeTokensResponse {
-    /// Unix milliseconds: tokens that were issued before are refused.
-    #[prost(uint64, tag = "1")]
-    pub before: u64,
+    /// A `cell_admin::users::StepCall` as JSON.
+    #[prost(bytes = "vec", tag = "2")]
+    pub call: ::prost::alloc::vec::Vec<u8>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct DescribeUserRequest {
-    #[prost(message, optional, tag = "1")]
-    pub fence: ::core::option::Option<Fence>,
-    #[prost(string, tag = "2")]
-    pub user: ::prost::alloc::string::String,
-    /// Where the last page ended; absent: from the beginning.
-    #[prost(string, optional, tag = "3")]
-    pub after: ::core::option::Option<::prost::alloc::string::String>,
-}
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct DescribeUserResponse {
-    #[prost(message, repeated, tag = "1")]
-    pub devices: ::prost::alloc::vec::Vec<Device>,
-    #[prost(message, repeated, tag = "2")]
-    pub conversations: ::prost::alloc::vec::Vec<Conversation>,
-    /// Where the next page begins; absent after the last one.
-    #[prost(string, optional, tag = "3")]
-    pub next: ::core::option::Option<::prost::alloc::string::String>,
-    /// Who may see when the user is online: contacts or nobody; empty: everybody.
-    #[prost(string, tag = "4")]
-    pub presence: ::prost::alloc::string::String,
-    /// The profile as JSON, as the server API shows it; absent if it is empty.
-    #[prost(string, optional, tag = "5")]
-    pub profile: ::core::option::Option<::prost::alloc::string::String>,
-    /// When the user's ban ends, in Unix milliseconds; the largest value means never.
-    #[prost(uint64, optional, tag = "6")]
-    pub banned_until: ::core::option::Option<u64>,
-}
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ListUndeliveredRequest {
-    #[prost(message, optional, tag = "1")]
-    pub fence: ::core::option::Option<Fence>,
-    #[prost(string, tag = "2")]
-    pub user: ::prost::alloc::string::String,
-    /// From this key on, at most to the end of the range that has it.
-    #[prost(uint64, tag = "3")]
-    pub from: u64,
-}
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ListUndeliveredResponse {
-    #[prost(string, repeated, tag = "1")]
-    pub conversations: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// Where to go on; absent at the end of the key space.
-    #[prost(uint64, optional, tag = "2")]
-    pub next: ::core::option::Option<u64>,
-}
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct SearchConversationsRequest {
-    #[prost(message, optional, tag = "1")]
-    pub fence: ::core::option::Option<Fence>,
-    #[prost(string, tag = "2")]
-    pub user: ::prost::alloc::string::String,
-    /// From this id on, at most to the end of the range that has it. No conversation need have it.
-    #[prost(string, tag = "3")]
-    pub from: ::prost::alloc::string::String,
-}
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct SearchConversationsResponse {
-    /// Without what only the user's home knows: whether they are muted or archived. Also groups from which the user was erased.
-    #[prost(message, repeated, tag = "1")]
-    pub conversations: ::prost::alloc::vec::Vec<Conversation>,
-    /// Where to go on; absent at the end of the key space.
-    #[prost(string, optional, tag = "2")]
-    pub next: ::core::option::Option<::prost::alloc::string::String>,
-}
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Device {
-    #[prost(string, tag = "1")]
-    pub device: ::prost::alloc::string::String,
-    /// Unix milliseconds.
-    #[prost(uint64, tag = "2")]
-    pub seen: u64,
-}
-/// As a user sees it.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Conversation {
-    #[prost(string, tag = "1")]
-    pub conversation: ::prost::alloc::string::String,
-    /// The other user of a direct conversation.
-    #[prost(string, optional, tag = "2")]
-    pub with: ::core::option::Option<::prost::alloc::string::String>,
-    /// Of a group that the user is in.
-    #[prost(string, optional, tag = "3")]
-    pub name: ::core::option::Option<::prost::alloc::string::String>,
-    #[prost(uint32, optional, tag = "4")]
-    pub members: ::core::option::Option<u32>,
-    #[prost(uint64, tag = "5")]
-    pub head: u64,
-    #[prost(uint64, tag = "6")]
-    pub read: u64,
-    /// What the user has set there: whether the other one may not write, in Unix milliseconds until when it is muted, and the archive.
-    #[prost(bool, tag = "7")]
-    pub blocked: bool,
-    #[prost(uint64, tag = "8")]
-    pub mute_until: u64,
-    #[prost(bool, tag = "9")]
-    pub archived: bool,
-    #[prost(bool, tag = "10")]
-    pub marked: bool,
-    /// `mentions` or `none`. Absent for `all`.
-    #[prost(string, optional, tag = "11")]
-    pub notify: ::core::option::Option<::prost::alloc::string::String>,
-}
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct PageRequest {
-    #[prost(message, optional, tag = "1")]
-    pub fence: ::core::option::Option<Fence>,
-    #[prost(string, tag = "2")]
-    pub user: ::prost::alloc::string::String,
-    #[prost(string, tag = "3")]
-    pub conversation: ::prost::alloc::string::String,
-    /// Where the last page ended; absent: from the beginning.
-    #[prost(uint64, optional, tag = "4")]
-    pub after: ::core::option::Option<u64>,
-}
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct PageResponse {
-    /// The frame that the client protocol answers with: `page` or `members`.
-    #[prost(string, tag = "1")]
-    pub frame: ::prost::alloc::string::String,
-    /// Absent: there is no more.
-    #[prost(uint64, optional, tag = "2")]
-    pub next: ::core::option::Option<u64>,
-}
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct EraseConversationRequest {
-    #[prost(message, optional, tag = "1")]
-    pub fence: ::core::option::Option<Fence>,
-    #[prost(string, tag = "2")]
-    pub user: ::prost::alloc::string::String,
-    #[prost(string, tag = "3")]
-    pub conversation: ::prost::alloc::string::String,
-    /// Number of the message that the last part got to.
-    #[prost(uint64, tag = "4")]
-    pub after: u64,
-    /// Repeats an erasure that ended at this time, in Unix milliseconds. What is newer stays.
-    #[prost(uint64, optional, tag = "5")]
-    pub before: ::core::option::Option<u64>,
-}
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct EraseConversationResponse {
-    /// The next part begins after this message; absent: nothing is left.
-    #[prost(uint64, optional, tag = "1")]
-    pub next: ::core::option::Option<u64>,
-    #[prost(uint32, tag = "2")]
-    pub messages: u32,
-    #[prost(uint32, tag = "3")]
-    pub reactions: u32,
-    /// For EraseUser, once nothing is left.
-    #[prost(message, optional, tag = "4")]
-    pub erased: ::core::option::Option<ErasedConversation>,
-}
-/// How far a conversation had got when a user was taken out of it.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ErasedConversation {
-    #[prost(string, tag = "1")]
-    pub conversation: ::prost::alloc::string::String,
-    #[prost(uint32, tag = "2")]
-    pub incarnation: u32,
-    #[prost(uint64, tag = "3")]
-    pub eseq: u64,
-    #[prost(uint64, tag = "4")]
-    pub cseq: u64,
-}
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct EraseUserRequest {
-    #[prost(message, optional, tag = "1")]
-    pub fence: ::core::option::Option<Fence>,
-    #[prost(string, tag = "2")]
-    pub user: ::prost::alloc::string::String,
-    #[prost(message, repeated, tag = "3")]
-    pub conversations: ::prost::alloc::vec::Vec<ErasedConversation>,
-    /// As in EraseConversationRequest.
-    #[prost(uint64, optional, tag = "4")]
-    pub before: ::core::option::Option<u64>,
-}
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ListDeadPushesRequest {
-    #[prost(message, optional, tag = "1")]
-    pub fence: ::core::option::Option<Fence>,
-    #[prost(string, tag = "2")]
-    pub user: ::prost::alloc::string::String,
-}
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct ListDeadPushesResponse {
-    /// Oldest first.
-    #[prost(message, repeated, tag = "1")]
-    pub pushes: ::prost::alloc::vec::Vec<DeadPush>,
-}
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct DeadPush {
-    #[prost(string, tag = "1")]
-    pub device: ::prost::alloc::string::String,
-    #[prost(string, tag = "2")]
-    pub conversation: ::prost::alloc::string::String,
-    /// When it was given up, in Unix milliseconds.
-    #[prost(uint64, tag = "3")]
-    pub at: u64,
-    /// What the provider said last.
-    #[prost(string, tag = "4")]
-    pub why: ::prost::alloc::string::String,
-}
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ReplayPushesRequest {
-    #[prost(message, optional, tag = "1")]
-    pub fence: ::core::option::Option<Fence>,
-    #[prost(string, tag = "2")]
-    pub user: ::prost::alloc::string::String,
+pub struct UserStepResponse {
+    #[prost(bytes = "vec", tag = "1")]
+    pub json: ::prost::alloc::vec::Vec<u8>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Durability {
@@ -1768,6 +1555,57 @@ pub mod admin_client {
                 .insert(GrpcMethod::new("chatcells.admin.v1.Admin", "Compaction"));
             self.inner.unary(req, path, codec).await
         }
+        /// Executes a step of a revocation, an export or an erasure, as the server API does. Only the leader of the cell that owns the
+        /// step's key can; the others refuse (UNAVAILABLE).
+        pub async fn user_step(
+            &mut self,
+            request: impl tonic::IntoRequest<super::UserStepRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::UserStepResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/chatcells.admin.v1.Admin/UserStep",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("chatcells.admin.v1.Admin", "UserStep"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Compares a page of the attachment store with the cells' records, and can delete orphans. By any replica.
+        pub async fn check_file_store(
+            &mut self,
+            request: impl tonic::IntoRequest<super::CheckFileStoreRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CheckFileStoreResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/chatcells.admin.v1.Admin/CheckFileStore",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("chatcells.admin.v1.Admin", "CheckFileStore"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -1891,6 +1729,23 @@ pub mod admin_server {
             request: tonic::Request<super::CompactionRequest>,
         ) -> std::result::Result<
             tonic::Response<super::CompactionResponse>,
+            tonic::Status,
+        >;
+        /// Executes a step of a revocation, an export or an erasure, as the server API does. Only the leader of the cell that owns the
+        /// step's key can; the others refuse (UNAVAILABLE).
+        async fn user_step(
+            &self,
+            request: tonic::Request<super::UserStepRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::UserStepResponse>,
+            tonic::Status,
+        >;
+        /// Compares a page of the attachment store with the cells' records, and can delete orphans. By any replica.
+        async fn check_file_store(
+            &self,
+            request: tonic::Request<super::CheckFileStoreRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CheckFileStoreResponse>,
             tonic::Status,
         >;
     }
@@ -2830,6 +2685,94 @@ pub mod admin_server {
                     };
                     Box::pin(fut)
                 }
+                "/chatcells.admin.v1.Admin/UserStep" => {
+                    #[allow(non_camel_case_types)]
+                    struct UserStepSvc<T: Admin>(pub Arc<T>);
+                    impl<T: Admin> tonic::server::UnaryService<super::UserStepRequest>
+                    for UserStepSvc<T> {
+                        type Response = super::UserStepResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::UserStepRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::user_step(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = UserStepSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/chatcells.admin.v1.Admin/CheckFileStore" => {
+                    #[allow(non_camel_case_types)]
+                    struct CheckFileStoreSvc<T: Admin>(pub Arc<T>);
+                    impl<
+                        T: Admin,
+                    > tonic::server::UnaryService<super::CheckFileStoreRequest>
+                    for CheckFileStoreSvc<T> {
+                        type Response = super::CheckFileStoreResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CheckFileStoreRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::check_file_store(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CheckFileStoreSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
                 _ => {
                     Box::pin(async move {
                         let mut response = http::Response::new(
@@ -2867,1071 +2810,6 @@ pub mod admin_server {
     /// Generated gRPC service name
     pub const SERVICE_NAME: &str = "chatcells.admin.v1.Admin";
     impl<T> tonic::server::NamedService for AdminServer<T> {
-        const NAME: &'static str = SERVICE_NAME;
-    }
-}
-/// Generated client implementations.
-pub mod users_client {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-        clippy::double_must_use,
-    )]
-    use tonic::codegen::*;
-    use tonic::codegen::http::Uri;
-    /// What an administrator does to one user. Only the leader of the cell that owns the user's key can; the others refuse
-    /// (FAILED_PRECONDITION, or UNAVAILABLE while the key is on its way). The fence names the cell; its operator term does not count.
-    #[derive(Debug, Clone)]
-    pub struct UsersClient<T> {
-        inner: tonic::client::Grpc<T>,
-    }
-    impl UsersClient<tonic::transport::Channel> {
-        /// Attempt to create a new client by connecting to a given endpoint.
-        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
-        where
-            D: TryInto<tonic::transport::Endpoint>,
-            D::Error: Into<StdError>,
-        {
-            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
-            Ok(Self::new(conn))
-        }
-    }
-    impl<T> UsersClient<T>
-    where
-        T: tonic::client::GrpcService<tonic::body::Body>,
-        T::Error: Into<StdError>,
-        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
-        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
-    {
-        pub fn new(inner: T) -> Self {
-            let inner = tonic::client::Grpc::new(inner);
-            Self { inner }
-        }
-        pub fn with_origin(inner: T, origin: Uri) -> Self {
-            let inner = tonic::client::Grpc::with_origin(inner, origin);
-            Self { inner }
-        }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> UsersClient<InterceptedService<T, F>>
-        where
-            F: tonic::service::Interceptor,
-            T::ResponseBody: Default,
-            T: tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-                Response = http::Response<
-                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
-                >,
-            >,
-            <T as tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
-        {
-            UsersClient::new(InterceptedService::new(inner, interceptor))
-        }
-        /// Compress requests with the given encoding.
-        ///
-        /// This requires the server to support it otherwise it might respond with an
-        /// error.
-        #[must_use]
-        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.inner = self.inner.send_compressed(encoding);
-            self
-        }
-        /// Enable decompressing responses.
-        #[must_use]
-        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.inner = self.inner.accept_compressed(encoding);
-            self
-        }
-        /// Limits the maximum size of a decoded message.
-        ///
-        /// Default: `4MB`
-        #[must_use]
-        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
-            self.inner = self.inner.max_decoding_message_size(limit);
-            self
-        }
-        /// Limits the maximum size of an encoded message.
-        ///
-        /// Default: `usize::MAX`
-        #[must_use]
-        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
-            self.inner = self.inner.max_encoding_message_size(limit);
-            self
-        }
-        /// Refuses the tokens that a user was given so far, and ends the sessions that they opened.
-        pub async fn revoke_tokens(
-            &mut self,
-            request: impl tonic::IntoRequest<super::RevokeTokensRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::RevokeTokensResponse>,
-            tonic::Status,
-        > {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/chatcells.admin.v1.Users/RevokeTokens",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("chatcells.admin.v1.Users", "RevokeTokens"));
-            self.inner.unary(req, path, codec).await
-        }
-        /// Devices and conversations of a user, page by page. Changes nothing.
-        pub async fn describe_user(
-            &mut self,
-            request: impl tonic::IntoRequest<super::DescribeUserRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::DescribeUserResponse>,
-            tonic::Status,
-        > {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/chatcells.admin.v1.Users/DescribeUser",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("chatcells.admin.v1.Users", "DescribeUser"));
-            self.inner.unary(req, path, codec).await
-        }
-        /// Conversations of one range with events that the user's home has not taken yet: it may not know of them. By the range's owner;
-        /// changes nothing.
-        pub async fn list_undelivered(
-            &mut self,
-            request: impl tonic::IntoRequest<super::ListUndeliveredRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::ListUndeliveredResponse>,
-            tonic::Status,
-        > {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/chatcells.admin.v1.Users/ListUndelivered",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("chatcells.admin.v1.Users", "ListUndelivered"));
-            self.inner.unary(req, path, codec).await
-        }
-        /// The user's conversations among some hundred of one range, whatever the user's home knows. By the range's owner; changes nothing.
-        pub async fn search_conversations(
-            &mut self,
-            request: impl tonic::IntoRequest<super::SearchConversationsRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::SearchConversationsResponse>,
-            tonic::Status,
-        > {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/chatcells.admin.v1.Users/SearchConversations",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(
-                    GrpcMethod::new("chatcells.admin.v1.Users", "SearchConversations"),
-                );
-            self.inner.unary(req, path, codec).await
-        }
-        /// What a user can read in a conversation; of a group that the user has left, what the user said there. By the conversation's home;
-        /// changes nothing.
-        pub async fn list_messages(
-            &mut self,
-            request: impl tonic::IntoRequest<super::PageRequest>,
-        ) -> std::result::Result<tonic::Response<super::PageResponse>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/chatcells.admin.v1.Users/ListMessages",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("chatcells.admin.v1.Users", "ListMessages"));
-            self.inner.unary(req, path, codec).await
-        }
-        /// Who is in a group, if the user is. By the conversation's home; changes nothing.
-        pub async fn list_members(
-            &mut self,
-            request: impl tonic::IntoRequest<super::PageRequest>,
-        ) -> std::result::Result<tonic::Response<super::PageResponse>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/chatcells.admin.v1.Users/ListMembers",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("chatcells.admin.v1.Users", "ListMembers"));
-            self.inner.unary(req, path, codec).await
-        }
-        /// Takes what a user said and the reactions out of a conversation, some at a time, and at the end the user. By the conversation's home.
-        pub async fn erase_conversation(
-            &mut self,
-            request: impl tonic::IntoRequest<super::EraseConversationRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::EraseConversationResponse>,
-            tonic::Status,
-        > {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/chatcells.admin.v1.Users/EraseConversation",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(
-                    GrpcMethod::new("chatcells.admin.v1.Users", "EraseConversation"),
-                );
-            self.inner.unary(req, path, codec).await
-        }
-        /// Takes conversations that are done, the mailbox and the devices out of the user's own rows.
-        pub async fn erase_user(
-            &mut self,
-            request: impl tonic::IntoRequest<super::EraseUserRequest>,
-        ) -> std::result::Result<tonic::Response<super::Empty>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/chatcells.admin.v1.Users/EraseUser",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("chatcells.admin.v1.Users", "EraseUser"));
-            self.inner.unary(req, path, codec).await
-        }
-        /// Compares a page of the attachment store with the cells' records, and can delete orphans. By any replica.
-        pub async fn check_file_store(
-            &mut self,
-            request: impl tonic::IntoRequest<super::CheckFileStoreRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::CheckFileStoreResponse>,
-            tonic::Status,
-        > {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/chatcells.admin.v1.Users/CheckFileStore",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("chatcells.admin.v1.Users", "CheckFileStore"));
-            self.inner.unary(req, path, codec).await
-        }
-        /// Push notifications to a user that were given up. Changes nothing.
-        pub async fn list_dead_pushes(
-            &mut self,
-            request: impl tonic::IntoRequest<super::ListDeadPushesRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::ListDeadPushesResponse>,
-            tonic::Status,
-        > {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/chatcells.admin.v1.Users/ListDeadPushes",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("chatcells.admin.v1.Users", "ListDeadPushes"));
-            self.inner.unary(req, path, codec).await
-        }
-        /// Tries those again.
-        pub async fn replay_pushes(
-            &mut self,
-            request: impl tonic::IntoRequest<super::ReplayPushesRequest>,
-        ) -> std::result::Result<tonic::Response<super::Empty>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/chatcells.admin.v1.Users/ReplayPushes",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("chatcells.admin.v1.Users", "ReplayPushes"));
-            self.inner.unary(req, path, codec).await
-        }
-    }
-}
-/// Generated server implementations.
-pub mod users_server {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-        clippy::double_must_use,
-    )]
-    use tonic::codegen::*;
-    /// Generated trait containing gRPC methods that should be implemented for use with UsersServer.
-    #[async_trait]
-    pub trait Users: std::marker::Send + std::marker::Sync + 'static {
-        /// Refuses the tokens that a user was given so far, and ends the sessions that they opened.
-        async fn revoke_tokens(
-            &self,
-            request: tonic::Request<super::RevokeTokensRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::RevokeTokensResponse>,
-            tonic::Status,
-        >;
-        /// Devices and conversations of a user, page by page. Changes nothing.
-        async fn describe_user(
-            &self,
-            request: tonic::Request<super::DescribeUserRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::DescribeUserResponse>,
-            tonic::Status,
-        >;
-        /// Conversations of one range with events that the user's home has not taken yet: it may not know of them. By the range's owner;
-        /// changes nothing.
-        async fn list_undelivered(
-            &self,
-            request: tonic::Request<super::ListUndeliveredRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::ListUndeliveredResponse>,
-            tonic::Status,
-        >;
-        /// The user's conversations among some hundred of one range, whatever the user's home knows. By the range's owner; changes nothing.
-        async fn search_conversations(
-            &self,
-            request: tonic::Request<super::SearchConversationsRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::SearchConversationsResponse>,
-            tonic::Status,
-        >;
-        /// What a user can read in a conversation; of a group that the user has left, what the user said there. By the conversation's home;
-        /// changes nothing.
-        async fn list_messages(
-            &self,
-            request: tonic::Request<super::PageRequest>,
-        ) -> std::result::Result<tonic::Response<super::PageResponse>, tonic::Status>;
-        /// Who is in a group, if the user is. By the conversation's home; changes nothing.
-        async fn list_members(
-            &self,
-            request: tonic::Request<super::PageRequest>,
-        ) -> std::result::Result<tonic::Response<super::PageResponse>, tonic::Status>;
-        /// Takes what a user said and the reactions out of a conversation, some at a time, and at the end the user. By the conversation's home.
-        async fn erase_conversation(
-            &self,
-            request: tonic::Request<super::EraseConversationRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::EraseConversationResponse>,
-            tonic::Status,
-        >;
-        /// Takes conversations that are done, the mailbox and the devices out of the user's own rows.
-        async fn erase_user(
-            &self,
-            request: tonic::Request<super::EraseUserRequest>,
-        ) -> std::result::Result<tonic::Response<super::Empty>, tonic::Status>;
-        /// Compares a page of the attachment store with the cells' records, and can delete orphans. By any replica.
-        async fn check_file_store(
-            &self,
-            request: tonic::Request<super::CheckFileStoreRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::CheckFileStoreResponse>,
-            tonic::Status,
-        >;
-        /// Push notifications to a user that were given up. Changes nothing.
-        async fn list_dead_pushes(
-            &self,
-            request: tonic::Request<super::ListDeadPushesRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::ListDeadPushesResponse>,
-            tonic::Status,
-        >;
-        /// Tries those again.
-        async fn replay_pushes(
-            &self,
-            request: tonic::Request<super::ReplayPushesRequest>,
-        ) -> std::result::Result<tonic::Response<super::Empty>, tonic::Status>;
-    }
-    /// What an administrator does to one user. Only the leader of the cell that owns the user's key can; the others refuse
-    /// (FAILED_PRECONDITION, or UNAVAILABLE while the key is on its way). The fence names the cell; its operator term does not count.
-    #[derive(Debug)]
-    pub struct UsersServer<T> {
-        inner: Arc<T>,
-        accept_compression_encodings: EnabledCompressionEncodings,
-        send_compression_encodings: EnabledCompressionEncodings,
-        max_decoding_message_size: Option<usize>,
-        max_encoding_message_size: Option<usize>,
-    }
-    impl<T> UsersServer<T> {
-        pub fn new(inner: T) -> Self {
-            Self::from_arc(Arc::new(inner))
-        }
-        pub fn from_arc(inner: Arc<T>) -> Self {
-            Self {
-                inner,
-                accept_compression_encodings: Default::default(),
-                send_compression_encodings: Default::default(),
-                max_decoding_message_size: None,
-                max_encoding_message_size: None,
-            }
-        }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> InterceptedService<Self, F>
-        where
-            F: tonic::service::Interceptor,
-        {
-            InterceptedService::new(Self::new(inner), interceptor)
-        }
-        /// Enable decompressing requests with the given encoding.
-        #[must_use]
-        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.accept_compression_encodings.enable(encoding);
-            self
-        }
-        /// Compress responses with the given encoding, if the client supports it.
-        #[must_use]
-        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
-            self.send_compression_encodings.enable(encoding);
-            self
-        }
-        /// Limits the maximum size of a decoded message.
-        ///
-        /// Default: `4MB`
-        #[must_use]
-        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
-            self.max_decoding_message_size = Some(limit);
-            self
-        }
-        /// Limits the maximum size of an encoded message.
-        ///
-        /// Default: `usize::MAX`
-        #[must_use]
-        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
-            self.max_encoding_message_size = Some(limit);
-            self
-        }
-    }
-    impl<T, B> tonic::codegen::Service<http::Request<B>> for UsersServer<T>
-    where
-        T: Users,
-        B: Body + std::marker::Send + 'static,
-        B::Error: Into<StdError> + std::marker::Send + 'static,
-    {
-        type Response = http::Response<tonic::body::Body>;
-        type Error = std::convert::Infallible;
-        type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(
-            &mut self,
-            _cx: &mut Context<'_>,
-        ) -> Poll<std::result::Result<(), Self::Error>> {
-            Poll::Ready(Ok(()))
-        }
-        fn call(&mut self, req: http::Request<B>) -> Self::Future {
-            match req.uri().path() {
-                "/chatcells.admin.v1.Users/RevokeTokens" => {
-                    #[allow(non_camel_case_types)]
-                    struct RevokeTokensSvc<T: Users>(pub Arc<T>);
-                    impl<
-                        T: Users,
-                    > tonic::server::UnaryService<super::RevokeTokensRequest>
-                    for RevokeTokensSvc<T> {
-                        type Response = super::RevokeTokensResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::RevokeTokensRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Users>::revoke_tokens(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = RevokeTokensSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/chatcells.admin.v1.Users/DescribeUser" => {
-                    #[allow(non_camel_case_types)]
-                    struct DescribeUserSvc<T: Users>(pub Arc<T>);
-                    impl<
-                        T: Users,
-                    > tonic::server::UnaryService<super::DescribeUserRequest>
-                    for DescribeUserSvc<T> {
-                        type Response = super::DescribeUserResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::DescribeUserRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Users>::describe_user(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = DescribeUserSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/chatcells.admin.v1.Users/ListUndelivered" => {
-                    #[allow(non_camel_case_types)]
-                    struct ListUndeliveredSvc<T: Users>(pub Arc<T>);
-                    impl<
-                        T: Users,
-                    > tonic::server::UnaryService<super::ListUndeliveredRequest>
-                    for ListUndeliveredSvc<T> {
-                        type Response = super::ListUndeliveredResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::ListUndeliveredRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Users>::list_undelivered(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = ListUndeliveredSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/chatcells.admin.v1.Users/SearchConversations" => {
-                    #[allow(non_camel_case_types)]
-                    struct SearchConversationsSvc<T: Users>(pub Arc<T>);
-                    impl<
-                        T: Users,
-                    > tonic::server::UnaryService<super::SearchConversationsRequest>
-                    for SearchConversationsSvc<T> {
-                        type Response = super::SearchConversationsResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::SearchConversationsRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Users>::search_conversations(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = SearchConversationsSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/chatcells.admin.v1.Users/ListMessages" => {
-                    #[allow(non_camel_case_types)]
-                    struct ListMessagesSvc<T: Users>(pub Arc<T>);
-                    impl<T: Users> tonic::server::UnaryService<super::PageRequest>
-                    for ListMessagesSvc<T> {
-                        type Response = super::PageResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::PageRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Users>::list_messages(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = ListMessagesSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/chatcells.admin.v1.Users/ListMembers" => {
-                    #[allow(non_camel_case_types)]
-                    struct ListMembersSvc<T: Users>(pub Arc<T>);
-                    impl<T: Users> tonic::server::UnaryService<super::PageRequest>
-                    for ListMembersSvc<T> {
-                        type Response = super::PageResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::PageRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Users>::list_members(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = ListMembersSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/chatcells.admin.v1.Users/EraseConversation" => {
-                    #[allow(non_camel_case_types)]
-                    struct EraseConversationSvc<T: Users>(pub Arc<T>);
-                    impl<
-                        T: Users,
-                    > tonic::server::UnaryService<super::EraseConversationRequest>
-                    for EraseConversationSvc<T> {
-                        type Response = super::EraseConversationResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::EraseConversationRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Users>::erase_conversation(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = EraseConversationSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/chatcells.admin.v1.Users/EraseUser" => {
-                    #[allow(non_camel_case_types)]
-                    struct EraseUserSvc<T: Users>(pub Arc<T>);
-                    impl<T: Users> tonic::server::UnaryService<super::EraseUserRequest>
-                    for EraseUserSvc<T> {
-                        type Response = super::Empty;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::EraseUserRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Users>::erase_user(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = EraseUserSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/chatcells.admin.v1.Users/CheckFileStore" => {
-                    #[allow(non_camel_case_types)]
-                    struct CheckFileStoreSvc<T: Users>(pub Arc<T>);
-                    impl<
-                        T: Users,
-                    > tonic::server::UnaryService<super::CheckFileStoreRequest>
-                    for CheckFileStoreSvc<T> {
-                        type Response = super::CheckFileStoreResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::CheckFileStoreRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Users>::check_file_store(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = CheckFileStoreSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/chatcells.admin.v1.Users/ListDeadPushes" => {
-                    #[allow(non_camel_case_types)]
-                    struct ListDeadPushesSvc<T: Users>(pub Arc<T>);
-                    impl<
-                        T: Users,
-                    > tonic::server::UnaryService<super::ListDeadPushesRequest>
-                    for ListDeadPushesSvc<T> {
-                        type Response = super::ListDeadPushesResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::ListDeadPushesRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Users>::list_dead_pushes(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = ListDeadPushesSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/chatcells.admin.v1.Users/ReplayPushes" => {
-                    #[allow(non_camel_case_types)]
-                    struct ReplayPushesSvc<T: Users>(pub Arc<T>);
-                    impl<
-                        T: Users,
-                    > tonic::server::UnaryService<super::ReplayPushesRequest>
-                    for ReplayPushesSvc<T> {
-                        type Response = super::Empty;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::ReplayPushesRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Users>::replay_pushes(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = ReplayPushesSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                _ => {
-                    Box::pin(async move {
-                        let mut response = http::Response::new(
-                            tonic::body::Body::default(),
-                        );
-                        let headers = response.headers_mut();
-                        headers
-                            .insert(
-                                tonic::Status::GRPC_STATUS,
-                                (tonic::Code::Unimplemented as i32).into(),
-                            );
-                        headers
-                            .insert(
-                                http::header::CONTENT_TYPE,
-                                tonic::metadata::GRPC_CONTENT_TYPE,
-                            );
-                        Ok(response)
-                    })
-                }
-            }
-        }
-    }
-    impl<T> Clone for UsersServer<T> {
-        fn clone(&self) -> Self {
-            let inner = self.inner.clone();
-            Self {
-                inner,
-                accept_compression_encodings: self.accept_compression_encodings,
-                send_compression_encodings: self.send_compression_encodings,
-                max_decoding_message_size: self.max_decoding_message_size,
-                max_encoding_message_size: self.max_encoding_message_size,
-            }
-        }
-    }
-    /// Generated gRPC service name
-    pub const SERVICE_NAME: &str = "chatcells.admin.v1.Users";
-    impl<T> tonic::server::NamedService for UsersServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }
 }

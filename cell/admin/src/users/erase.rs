@@ -8,7 +8,7 @@ use cell_types::{ConversationId, Cseq, PlacementKey, UserId};
 use tokio::time::{Instant, sleep};
 
 use super::ErasedConversation;
-use super::{BackupNote, ErasedPart, Leaders, Remainder, Undelivered, UserConversation, UserDetails};
+use super::{BackupNote, ErasedPart, Leaders, Remainder, Undelivered, UserConversation, UserDetails, UserStep};
 
 /// Within this time, a healthy cluster commits or abandons every request from the user or the backend: a request is
 /// retried for 10 s, and a cell queues it for up to 5 s more. Later requests from the user's devices are fenced (ADR
@@ -78,13 +78,13 @@ impl<'a, L: Leaders> Erasure<'a, L> {
         already: Duration,
         revoked: impl FnOnce() -> Result<(), L::Error>,
     ) -> Result<(), L::Error> {
-        self.revocation_note = self.leaders.revoke_tokens(self.user).await?;
+        self.revocation_note = self.leaders.step(self.user, UserStep::Revoke).await?;
         let until = Instant::now() + LOCKOUT_DURATION.saturating_sub(already);
         revoked()?;
         while Instant::now() < until {
             sleep(REVOKE_INTERVAL).await;
             // Otherwise a client would return with a new token, and keep writing.
-            self.revocation_note = self.leaders.revoke_tokens(self.user).await?;
+            self.revocation_note = self.leaders.step(self.user, UserStep::Revoke).await?;
         }
         Ok(())
     }
@@ -109,7 +109,8 @@ impl<'a, L: Leaders> Erasure<'a, L> {
             if let Err(error) = undelivered_result {
                 return Ok(ErasureOutcome::CellUnreachable(error));
             }
-            let UserDetails { devices, conversations, .. } = self.leaders.describe_user(self.user, None).await?;
+            let UserDetails { devices, conversations, .. } =
+                self.leaders.step(self.user, UserStep::Describe { after: None }).await?;
             if devices.is_empty() && conversations.is_empty() {
                 // After this wait the deletions have reached other users' mailboxes, and the call makes every cell
                 // remove the bodies there.
@@ -127,7 +128,8 @@ impl<'a, L: Leaders> Erasure<'a, L> {
     pub async fn list_conversations(&mut self) -> Result<Vec<UserConversation>, L::Error> {
         let (mut all, mut after) = (Vec::new(), None);
         loop {
-            let UserDetails { conversations, next, .. } = self.leaders.describe_user(self.user, after).await?;
+            let UserDetails { conversations, next, .. } =
+                self.leaders.step(self.user, UserStep::Describe { after }).await?;
             all.extend(conversations);
             after = next;
             if after.is_none() {
@@ -145,7 +147,8 @@ impl<'a, L: Leaders> Erasure<'a, L> {
     ) -> Result<(), L::Error> {
         while !pending.is_empty() {
             let (parts, mut done) = (pending.split_off(pending.len().saturating_sub(CONCURRENT_MAX)), Vec::new());
-            let responses = self.leaders.erase_conversations(self.user, &parts).await?;
+            let steps = parts.iter().map(|&(of, after)| UserStep::EraseConversation { of, after }).collect();
+            let responses = self.leaders.steps(self.user, steps).await?;
             for ((id, _), ErasedPart { messages, reactions, rest }) in parts.into_iter().zip(responses) {
                 self.erased.messages += u64::from(messages);
                 self.erased.reactions += u64::from(reactions);
@@ -155,7 +158,13 @@ impl<'a, L: Leaders> Erasure<'a, L> {
                 }
             }
             if !done.is_empty() {
-                self.leaders.erase_user(self.user, &done).await?;
+                let forget = |&ErasedConversation { conversation, incarnation, eseq, cseq }| UserStep::Forget {
+                    conversation,
+                    incarnation,
+                    eseq,
+                    cseq,
+                };
+                self.leaders.steps::<BackupNote>(self.user, done.iter().map(forget).collect()).await?;
                 self.erased.conversations += done.len() as u64;
             }
             sleep(PAUSE).await;
@@ -165,7 +174,7 @@ impl<'a, L: Leaders> Erasure<'a, L> {
 
     /// The last step. It also empties the profile, forgets the devices, and stores the note.
     pub async fn empty_mailbox(&mut self) -> Result<(), L::Error> {
-        self.erasure_note = self.leaders.erase_user(self.user, &[]).await?;
+        self.erasure_note = self.leaders.step(self.user, UserStep::EraseUser).await?;
         Ok(())
     }
 
@@ -173,7 +182,8 @@ impl<'a, L: Leaders> Erasure<'a, L> {
     async fn erase_undelivered(&mut self) -> Result<(), L::Error> {
         let mut rest = Some(PlacementKey::new(0));
         while let Some(from) = rest {
-            let Undelivered { conversations, next } = self.leaders.list_undelivered(self.user, from).await?;
+            let Undelivered { conversations, next } =
+                self.leaders.step(self.user, UserStep::Undelivered { from }).await?;
             self.erase_conversations(conversations.into_iter().map(|id| (id, Cseq::ZERO)).collect(), |_| true).await?;
             rest = next;
         }

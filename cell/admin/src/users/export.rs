@@ -13,7 +13,7 @@ use serde_json::{Map, Value, json};
 use tokio::time::sleep;
 
 use super::lines::{Ban, Counts, FORMAT, Header, Line, Settings, Tally};
-use super::{Counterpart, Leaders, Page, UserConversation, UserDetails};
+use super::{Counterpart, Leaders, Page, UserConversation, UserDetails, UserStep};
 
 /// The pause after each page of a hundred messages, so that the leader can serve other requests.
 const PAUSE: Duration = Duration::from_millis(10);
@@ -60,7 +60,7 @@ impl<'a, L: Leaders, O: Output<L::Error>> Export<'a, L, O> {
 
     /// Exports the user's own data, and the conversations that an erasure would find.
     pub async fn add_listed(&mut self) -> Result<(), L::Error> {
-        let mut details = self.leaders.describe_user(self.user, None).await?;
+        let mut details: UserDetails = self.leaders.step(self.user, UserStep::Describe { after: None }).await?;
         self.add_account(&details)?;
         self.flush().await?;
         loop {
@@ -68,7 +68,7 @@ impl<'a, L: Leaders, O: Output<L::Error>> Export<'a, L, O> {
                 self.conversation(entry).await?;
             }
             let Some(after) = details.next else { return self.add_unlisted().await };
-            details = self.leaders.describe_user(self.user, Some(after)).await?;
+            details = self.leaders.step(self.user, UserStep::Describe { after: Some(after) }).await?;
         }
     }
 
@@ -76,7 +76,8 @@ impl<'a, L: Leaders, O: Output<L::Error>> Export<'a, L, O> {
     async fn add_unlisted(&mut self) -> Result<(), L::Error> {
         let mut rest = Some(cell_types::PlacementKey::new(0));
         while let Some(from) = rest {
-            let super::Undelivered { conversations, next } = self.leaders.list_undelivered(self.user, from).await?;
+            let super::Undelivered { conversations, next } =
+                self.leaders.step(self.user, UserStep::Undelivered { from }).await?;
             for id in conversations {
                 if !self.exported.contains(&id) && self.has_content(id).await? {
                     self.exported.insert(id);
@@ -144,7 +145,7 @@ impl<'a, L: Leaders, O: Output<L::Error>> Export<'a, L, O> {
     async fn members(&mut self, id: ConversationId) -> Result<(), L::Error> {
         let mut after = None;
         loop {
-            let page = self.leaders.list_members(self.user, id, after).await?;
+            let page: Page = self.leaders.step(self.user, UserStep::Members { of: id, after }).await?;
             for mut member in Self::read("a page of members", &page)?.members {
                 member.insert("conv".to_owned(), id.to_string().into());
                 self.add(&Line::Member(&raw(&member.into())));
@@ -185,7 +186,7 @@ impl<'a, L: Leaders, O: Output<L::Error>> Export<'a, L, O> {
         if after.is_some() {
             sleep(PAUSE).await;
         }
-        self.leaders.list_messages(self.user, id, after).await
+        self.leaders.step(self.user, UserStep::Messages { of: id, after }).await
     }
 
     fn is_empty(page: &Page) -> Result<bool, L::Error> {

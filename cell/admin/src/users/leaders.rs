@@ -2,60 +2,33 @@
 
 use std::future::Future;
 
-use cell_types::{ConversationId, Cseq, PlacementKey, UserId};
+use cell_types::UserId;
+use serde::de::DeserializeOwned;
 
-use super::{ErasedConversation, ErasedPart, Page, Undelivered, UserDetails};
+use super::UserStep;
 
-/// Makes the [`super::Users`] call of the same name at the leader that owns its user, conversation or key, and repeats it through
-/// failovers and range moves. The command-line tools use the admin port, and replicas their peer connections.
+/// Executes steps at the leaders that own their keys, and repeats them through failovers and range moves. The command-line tools use
+/// the admin port, and replicas their peer connections.
 pub trait Leaders {
     type Error;
 
     /// The error for a response that cannot be read.
     fn malformed(what: &'static str, error: serde_json::Error) -> Self::Error;
 
-    /// Revokes the tokens of all devices.
-    fn revoke_tokens(&mut self, user: &UserId) -> impl Future<Output = Result<BackupNote, Self::Error>>;
-
-    fn describe_user(
+    /// Executes the steps concurrently, and returns their responses in order.
+    fn steps<T: DeserializeOwned>(
         &mut self,
         user: &UserId,
-        after: Option<ConversationId>,
-    ) -> impl Future<Output = Result<UserDetails, Self::Error>>;
+        steps: Vec<UserStep>,
+    ) -> impl Future<Output = Result<Vec<T>, Self::Error>>;
 
-    fn list_undelivered(
+    fn step<T: DeserializeOwned>(
         &mut self,
         user: &UserId,
-        from: PlacementKey,
-    ) -> impl Future<Output = Result<Undelivered, Self::Error>>;
-
-    fn list_messages(
-        &mut self,
-        user: &UserId,
-        conversation: ConversationId,
-        after: Option<u64>,
-    ) -> impl Future<Output = Result<Page, Self::Error>>;
-
-    fn list_members(
-        &mut self,
-        user: &UserId,
-        conversation: ConversationId,
-        after: Option<u64>,
-    ) -> impl Future<Output = Result<Page, Self::Error>>;
-
-    /// Erases the next part of each conversation, after the given message, concurrently.
-    fn erase_conversations(
-        &mut self,
-        user: &UserId,
-        parts: &[(ConversationId, Cseq)],
-    ) -> impl Future<Output = Result<Vec<ErasedPart>, Self::Error>>;
-
-    /// Without a conversation, this is the last step of an erasure, which stores its note.
-    fn erase_user(
-        &mut self,
-        user: &UserId,
-        conversations: &[ErasedConversation],
-    ) -> impl Future<Output = Result<BackupNote, Self::Error>>;
+        step: UserStep,
+    ) -> impl Future<Output = Result<T, Self::Error>> {
+        async { Ok(self.steps(user, vec![step]).await?.remove(0)) }
+    }
 }
 
 /// Whether a restore would repeat a change that took effect.

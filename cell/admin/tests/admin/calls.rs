@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use cell_admin::client::Error;
+use cell_admin::users::{StepCall, UserStep};
 use cell_admin::{
     Admin, Bootstrap, Client, Fence, MoveRange, Refusal, SetVoters, StoredCluster, Token, TransferLeadership,
 };
@@ -93,6 +94,10 @@ impl Admin for Recorder {
     async fn load(&self, era: Era, source: LoadSource) -> Result<(), Refusal> {
         self.calls.lock().unwrap().push(format!("{era} {source:?}"));
         Ok(())
+    }
+
+    async fn user_step(&self, call: StepCall) -> Result<Vec<u8>, Refusal> {
+        Ok(serde_json::to_vec(&call).unwrap())
     }
 
     async fn stored_cluster(&self) -> Result<StoredCluster, Refusal> {
@@ -464,4 +469,17 @@ async fn a_tool_without_a_term_can_use_backups_but_cannot_restore() {
 #[test]
 fn a_replica_without_a_call_is_reported_as_too_old() {
     assert!(matches!(Error::from(&tonic::Status::unimplemented("")), Error::Unsupported));
+}
+
+#[tokio::test]
+async fn a_user_step_arrives_whole_but_only_with_the_token_and_for_this_cell() {
+    let address = serve(Recorder::default()).await;
+    let step = UserStep::Undelivered { from: PlacementKey::new(u64::MAX) };
+    let call = StepCall { before: Some(Timestamp::from_millis(7)), ..StepCall::new("alice".parse().unwrap(), step) };
+    let echo =
+        async |token, cell| client(&address, token, identity("local", cell, 1), 0).user_step::<StepCall>(&call).await;
+
+    assert_eq!(echo(TOKEN, "c0").await.unwrap(), call);
+    assert!(matches!(echo("fedcba9876543210fedcba9876543210", "c0").await, Err(Error::Unauthenticated)));
+    assert!(matches!(echo(TOKEN, "c1").await, Err(Error::Refused(Refusal::OtherCell(_)))));
 }

@@ -3,4 +3,3 @@
 
 mod calls;
 mod generated;
-mod users;

@@ -1,6 +1,7 @@
 //! Operations on one user.
 
-use cell_types::{Body, ConversationId, Cseq, DeviceId, Eseq, ListFilter, PlacementKey, Timestamp, UserId};
+use cell_types::user_step::UserStep;
+use cell_types::{Body, DeviceId, ListFilter, PlacementKey, Timestamp, UserId};
 use serde::{Deserialize, Serialize};
 
 /// The comment on each variant names its response type in [`crate::model`], unless the response is `{}`.
@@ -76,27 +77,9 @@ pub enum RecordOp {
     ReleasePush(UserId),
 }
 
-/// A step of an export or an erasure. The response is the JSON of what `cell_admin::users::Leaders` returns for it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum UserStep {
-    Revoke,
-    Describe { after: Option<ConversationId> },
-    Undelivered { from: PlacementKey },
-    Messages { of: ConversationId, after: Option<u64> },
-    Members { of: ConversationId, after: Option<u64> },
-    EraseConversation { of: ConversationId, after: Cseq },
-    Forget { conversation: ConversationId, incarnation: u32, eseq: Eseq, cseq: Cseq },
-    EraseUser,
-}
-
 impl UserOp {
     /// The key whose owner executes it.
     pub fn placement(&self, user: &UserId) -> PlacementKey {
-        use UserStep::{EraseConversation, Members, Messages, Undelivered};
-        match self {
-            Self::Step(Undelivered { from }) => *from,
-            Self::Step(Messages { of, .. } | Members { of, .. } | EraseConversation { of, .. }) => of.home(),
-            _ => user.placement(),
-        }
+        if let Self::Step(step) = self { step.placement(user) } else { user.placement() }
     }
 }

@@ -1,23 +1,23 @@
 //! Routes for direct conversations, groups, members and restrictions.
 
 use crate::input::Object;
-use crate::op::AppOp;
+use cell_core::record::{self, DataChange};
 use cell_protocol::Failure;
 use cell_protocol::limits::{GROUP_NAME_CHARS_MAX, GROUP_USERS_MAX};
+use cell_types::RulesChange;
 use cell_types::listing::TAGS_MAX;
 use cell_types::rules::SLOW_MS_MAX;
-use cell_types::{Attributes, ConversationId, Cseq, GroupHistory, MemberChange, MemberRole, Tag, UserId};
-use cell_types::{ConversationKind, RulesChange};
+use cell_types::{Attributes, Body, ConversationId, Cseq, GroupHistory, MemberChange, MemberRole, Tag, UserId};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer};
 use std::collections::BTreeMap;
 use utoipa::ToSchema;
 
 use super::parameters::{Cursor, Idempotent, Limit, Receipted, Tagged};
-use super::{Action, Parsed, on_conversation};
+use super::{Action, Parsed, change, on_conversation};
 use crate::input::{self, Input, invalid};
 use crate::model::{self, Raw, schema};
-use crate::op::{ConversationOp, NewGroup, Request};
+use crate::op::{ConversationOp, Request};
 
 /// The list is part of the conversation's state, and every send is checked against it.
 const SILENCED_MAX: usize = 256;
@@ -43,17 +43,10 @@ struct OpenDirect {
 #[utoipa::path(post, path = "/v1/directs", request_body = OpenDirect, responses((status = 200, body = model::Created)))]
 pub(super) fn open_direct(input: &Input<'_>) -> Parsed {
     let OpenDirect { users, key, data, tags, rules } = input.json()?;
-    let ((one, other), data, attributes) = (input::pair(users)?, input::data(data)?, attributes(tags, rules)?);
-    let id = match &key {
-        Some(key) => ConversationId::direct_with_key(&one, &other, check_key(key)?),
-        None => ConversationId::direct(&one, &other),
-    };
-    let op = if key.is_none() && data.is_none() && attributes == Attributes::default() {
-        ConversationOp::OpenDirect(one, other)
-    } else {
-        ConversationOp::App(AppOp::OpenDirect { users: (one, other), key, data, attributes })
-    };
-    Ok(Action::Call(Request::Conversation(id, op)))
+    let mut open = record::OpenDirect::new(input::pair(users)?);
+    (open.data, open.attributes) = (input::data(data)?.filter(is_set), attributes(tags, rules)?);
+    open.key = key.map(check_key).transpose()?;
+    change(None, open)
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -85,32 +78,17 @@ struct CreateGroup {
 pub(super) fn create_group(input: &Input<'_>) -> Parsed {
     let CreateGroup { name, users, owner, key, data, history, tags, rules } = input.json()?;
     let mut attributes = attributes(tags.filter(|tags| !tags.is_empty()), rules)?;
-    let group = NewGroup {
-        mid: input.mid()?,
-        name: group_name(name)?,
-        users: input::items("users", users, 0..=GROUP_USERS_MAX)?,
-        owner,
-        key,
-        data: input::data(data)?,
-        history: attributes.rules.history.take().or(history).unwrap_or_default(),
-    };
-    let id = match (&group.key, &group.owner) {
-        (Some(key), _) => keyed_group(key)?,
-        (None, Some(owner)) => ConversationId::group(owner, group.mid),
-        (None, None) => ConversationId::group_without_owner(group.mid),
-    };
-    let op = if attributes == Attributes::default() {
-        ConversationOp::CreateGroup(group)
-    } else {
-        ConversationOp::CreateGroupWith(group, attributes)
-    };
-    Ok(Action::Call(Request::Conversation(id, op)))
+    let history = attributes.rules.history.take().or(history).unwrap_or_default();
+    let (mid, name, users) = (input.mid()?, group_name(name)?, input::items("users", users, 0..=GROUP_USERS_MAX)?);
+    let (data, key) = (input::data(data)?.filter(is_set), key.map(check_key).transpose()?);
+    change(owner, record::MakeGroup { key, data, attributes, ..record::MakeGroup::new(mid, name, history, users) })
 }
 
 /// Find a group by its key
 #[utoipa::path(get, path = "/v1/groups/{key}", responses((status = 200, body = model::Conversation)))]
 pub(super) fn find_group(input: &Input<'_>) -> Parsed {
-    Ok(Action::Call(Request::Conversation(keyed_group(&input.path::<String>("key")?)?, ConversationOp::Describe)))
+    let id = ConversationId::group_with_key(&check_key(input.path("key")?)?);
+    Ok(Action::Call(Request::Conversation(id, ConversationOp::Describe)))
 }
 
 /// Get a conversation
@@ -150,14 +128,12 @@ pub(super) fn update_group(input: &Input<'_>) -> Parsed {
     {
         return Err(invalid("name", "or one of `data`, `tags` and `rules` is required"));
     }
-    let (attributes, is_group) = (attributes(tags, rules)?, input.conversation()?.kind() == ConversationKind::Group);
-    let (mid, name, data) = (input.mid()?, name.map(group_name).transpose()?, input::data(data)?);
-    let op = if attributes == Attributes::default() && (is_group || name.is_some()) {
-        ConversationOp::Update { mid, name, data }
-    } else {
-        ConversationOp::UpdateWith { mid, name, data, attributes }
-    };
-    on_conversation(input, op)
+    let (attributes, id) = (attributes(tags, rules)?, input.conversation()?);
+    let mut update = record::Update { attributes, ..record::Update::new(id, input.mid()?) };
+    update.name = name.map(group_name).transpose()?;
+    update.data = input::data(data)?
+        .map_or(DataChange::Keep, |data| if is_set(&data) { DataChange::Set(data) } else { DataChange::Remove });
+    change(None, update)
 }
 
 /// Delete a group
@@ -165,7 +141,8 @@ pub(super) fn update_group(input: &Input<'_>) -> Parsed {
 /// Removes all members and messages. The group's `key` stays taken.
 #[utoipa::path(delete, path = "/v1/conversations/{conv}", responses((status = 200, body = schema::Empty)))]
 pub(super) fn delete_group(input: &Input<'_>) -> Parsed {
-    on_conversation(input, ConversationOp::Delete(input.random_mid()))
+    // A repeat of this change succeeds, but a second request does not.
+    change(None, record::DeleteGroup::new(input.conversation()?, input.random_mid()))
 }
 
 /// List the members
@@ -215,7 +192,21 @@ struct ChangeMembers {
 pub(super) fn change_members(input: &Input<'_>) -> Parsed {
     let ChangeMembers { op, users, role } = input.json()?;
     let users = input::items("users", users, 0..=GROUP_USERS_MAX)?;
-    on_conversation(input, ConversationOp::ChangeMembers { mid: input.mid()?, change: op, users, role })
+    let (mid, id) = (input.mid()?, input.conversation()?);
+    match (op, role) {
+        (MemberChange::Role | MemberChange::Leave, _) if users.len() != 1 => {
+            Err(invalid("users", "must name exactly one user if `op` is `role` or `leave`"))
+        }
+        (MemberChange::Role, None) => Err(invalid("role", "is required if `op` is `role`")),
+        // It would be wrong to give the users a different role from the one in the request.
+        (MemberChange::Add, Some(MemberRole::Admin | MemberRole::Owner)) => {
+            Err(invalid("role", "cannot be given by `add`; add the users, then send `op` `role` for each"))
+        }
+        _ => {
+            let role = role.filter(|_| op == MemberChange::Role);
+            change(None, record::ChangeMembers { role, ..record::ChangeMembers::new(id, Some(mid), op, users) })
+        }
+    }
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -233,7 +224,7 @@ struct Restrictions {
 pub(super) fn set_restrictions(input: &Input<'_>) -> Parsed {
     let Restrictions { frozen, silenced } = input.json()?;
     let silenced = input::items("silenced", silenced.unwrap_or_default(), 0..=SILENCED_MAX)?;
-    on_conversation(input, ConversationOp::Restrict { frozen: frozen.unwrap_or(false), silenced })
+    change(None, record::Restrict::new(input.conversation()?, frozen.unwrap_or(false), silenced))
 }
 
 fn attributes(tags: Option<Vec<Tag>>, rules: Option<Object<RulesChange>>) -> Result<Attributes, Failure> {
@@ -255,12 +246,12 @@ fn group_name(name: String) -> Result<String, Failure> {
     Ok(name)
 }
 
-fn keyed_group(key: &str) -> Result<ConversationId, Failure> {
-    check_key(key).map(ConversationId::group_with_key)
+fn is_set(data: &Body) -> bool {
+    data.as_bytes() != b"null"
 }
 
 /// A key has the format of a user ID.
-fn check_key(key: &str) -> Result<&str, Failure> {
+fn check_key(key: String) -> Result<String, Failure> {
     key.parse::<UserId>().map(|_| key).map_err(|_| invalid("key", "must have 1 to 128 bytes and no control character"))
 }
 

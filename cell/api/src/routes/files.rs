@@ -1,12 +1,13 @@
 //! Routes that issue the signed URLs of attachments. The bytes do not pass through this crate's routes.
 
+use cell_core::record;
 use cell_types::{FileId, FileName, UserId};
 use serde::Deserialize;
 use utoipa::ToSchema;
 
 use super::messages::Recipient;
 use super::parameters::Idempotent;
-use super::{Action, Parsed};
+use super::{Action, Parsed, change};
 use crate::input::{Input, Object, invalid};
 use crate::model::{self, schema};
 use crate::op::{FileOp, Request};
@@ -35,8 +36,7 @@ pub(super) fn reserve_file(input: &Input<'_>) -> Parsed {
     if size == 0 {
         return Err(invalid("size", "must be at least 1"));
     }
-    let (request, id) = (input.mid()?, to.conversation(&from)?);
-    Ok(Action::Call(Request::File(id, FileOp::Reserve { request, from, to_user: to.user, name, size })))
+    change(Some(from), record::ReserveFile::new(to.parse()?, input.mid()?, name, size))
 }
 
 /// Get a file's download URL

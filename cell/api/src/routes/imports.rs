@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use cell_core::record::{Import, ImportedMessage};
 use cell_protocol::Failure;
 use cell_types::{ConversationId, Cseq, FileId, Reaction, Timestamp, UserId};
 use serde::Deserialize;
 use utoipa::ToSchema;
 
-use super::{Action, Parsed};
+use super::{Parsed, change};
 use crate::input::{self, Input, Object, invalid};
 use crate::model::{self, Raw, schema};
-use crate::op::{Import, ImportedMessage, Request};
 
 /// A batch is one entry of the Raft log.
 const MESSAGES_MAX: usize = 256;
@@ -65,9 +65,8 @@ pub(super) fn import_messages(input: &Input<'_>) -> Parsed {
         (None, Some((one, other))) => ConversationId::direct(one, other),
         _ => return Err(invalid("conv", "or `users` is required, but not both")),
     };
-    let import = Import { conversation, users, after, messages };
-    let has_files = files.iter().any(|files| !files.is_empty());
-    Ok(Action::Call(if has_files { Request::ImportFiles(import, files) } else { Request::Import(import) }))
+    let files = if files.iter().all(Vec::is_empty) { Vec::new() } else { files };
+    change(None, Import { files, ..Import::new(conversation, users, after, messages) })
 }
 
 fn message(index: usize, message: ImportMessage) -> Result<(ImportedMessage, Vec<FileId>), Failure> {
@@ -76,5 +75,5 @@ fn message(index: usize, message: ImportMessage) -> Result<(ImportedMessage, Vec
     let of_key = |(key, users): (Reaction, Vec<UserId>)| users.into_iter().map(move |user| (user, key.clone()));
     let reactions = reacts.into_iter().flatten().flat_map(of_key).collect();
     let body = input::body(&format!("msgs[{index}].body"), &body)?;
-    Ok((ImportedMessage { from, ts, body, re, reactions }, files))
+    Ok((ImportedMessage { sender: from, ts, body, re, reactions }, files))
 }

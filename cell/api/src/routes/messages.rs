@@ -1,15 +1,16 @@
 //! Routes for messages, reactions, pins and read receipts.
 
+use cell_core::record::{self, AmendKind};
 use cell_protocol::Failure;
-use cell_types::{ConversationId, Cseq, Eseq, UserId};
+use cell_types::{Cseq, Eseq, UserId};
 use serde::Deserialize;
 use utoipa::ToSchema;
 
 use super::parameters::{Idempotent, Limit, Position, Since};
-use super::{Action, Parsed, on_conversation};
+use super::{Parsed, change, on_conversation};
 use crate::input::{self, Input, Object, invalid};
 use crate::model::{self, Raw, schema};
-use crate::op::{ConversationOp, FileOp, HistoryPage, NewMessage, Request};
+use crate::op::{ConversationOp, HistoryPage};
 
 #[derive(Deserialize, ToSchema)]
 struct SendMessage {
@@ -35,15 +36,15 @@ struct SendMessage {
 
 #[derive(Deserialize)]
 pub(super) struct Recipient {
-    pub(super) user: Option<UserId>,
+    user: Option<UserId>,
     conv: Option<String>,
 }
 
 impl Recipient {
-    pub(super) fn conversation(&self, from: &UserId) -> Result<ConversationId, Failure> {
-        match (&self.user, &self.conv) {
-            (Some(user), None) => Ok(ConversationId::direct(from, user)),
-            (None, Some(conv)) => input::conversation("to.conv", conv),
+    pub(super) fn parse(self) -> Result<record::Recipient, Failure> {
+        match (self.user, self.conv) {
+            (Some(user), None) => Ok(record::Recipient::User(user)),
+            (None, Some(conv)) => input::conversation("to.conv", &conv).map(record::Recipient::Conversation),
             _ => Err(invalid("to", "must have exactly one of `user` and `conv`")),
         }
     }
@@ -58,19 +59,15 @@ pub(super) fn send_message(input: &Input<'_>) -> Parsed {
     let SendMessage { from, to: Object(to), body, re, system, files, stream, push } = input.json()?;
     let (is_stream, push) = (stream.unwrap_or(false), cell_protocol::check_push(push.as_deref())?);
     let files = input::files("files", files)?;
-    let (mid, body, system) = (input.mid()?, input::body("body", &body)?, system.unwrap_or(false));
-    let id = to.conversation(&from)?;
-    if system && to.user.is_some() {
+    let (mid, body, is_system) = (input.mid()?, input::body("body", &body)?, system.unwrap_or(false));
+    let to = to.parse()?;
+    if is_system && matches!(to, record::Recipient::User(_)) {
         return Err(invalid("to", "must name a `conv` in a `system` message"));
     }
-    let message = NewMessage { from, to_user: to.user, mid, body, re, system };
-    Ok(Action::Call(if is_stream || push != cell_types::PushChoice::Usual {
-        Request::Conversation(id, ConversationOp::App(crate::op::AppOp::Send { message, files, is_stream, push }))
-    } else if files.is_empty() {
-        Request::Conversation(id, ConversationOp::Send(message))
-    } else {
-        Request::File(id, FileOp::Send(message, files))
-    }))
+    change(
+        Some(from),
+        record::SendMessage { re, files, is_system, is_stream, push, ..record::SendMessage::new(to, mid, body) },
+    )
 }
 
 /// List messages
@@ -113,44 +110,42 @@ struct EditMessage {
 pub(super) fn edit_message(input: &Input<'_>) -> Parsed {
     let EditMessage { body } = input.json()?;
     let body = input::body("body", &body)?;
-    on_conversation(input, ConversationOp::Edit { cseq: input.cseq()?, mid: input.mid()?, body })
+    amend(input, None, AmendKind::Edit { mid: input.mid()?, body })
 }
 
 /// Delete a message
 #[utoipa::path(delete, path = "/v1/conversations/{conv}/messages/{cseq}",
     responses((status = 200, body = model::Revision)))]
 pub(super) fn delete_message(input: &Input<'_>) -> Parsed {
-    on_conversation(input, ConversationOp::DeleteMessage(input.cseq()?))
+    amend(input, None, AmendKind::Delete)
 }
 
 /// Add a member's reaction
 #[utoipa::path(put, path = "/v1/conversations/{conv}/messages/{cseq}/reactions/{key}/{user}",
     responses((status = 200, body = model::Revision)))]
 pub(super) fn add_reaction(input: &Input<'_>) -> Parsed {
-    let (cseq, reaction, user) = (input.cseq()?, input.path("key")?, input.path("user")?);
-    on_conversation(input, ConversationOp::React { cseq, user, reaction, on: true })
+    amend(input, Some(input.path("user")?), AmendKind::React { reaction: input.path("key")?, on: true })
 }
 
 /// Remove a member's reaction
 #[utoipa::path(delete, path = "/v1/conversations/{conv}/messages/{cseq}/reactions/{key}/{user}",
     responses((status = 200, body = model::Revision)))]
 pub(super) fn remove_reaction(input: &Input<'_>) -> Parsed {
-    let (cseq, reaction, user) = (input.cseq()?, input.path("key")?, input.path("user")?);
-    on_conversation(input, ConversationOp::React { cseq, user, reaction, on: false })
+    amend(input, Some(input.path("user")?), AmendKind::React { reaction: input.path("key")?, on: false })
 }
 
 /// Pin a message
 #[utoipa::path(put, path = "/v1/conversations/{conv}/messages/{cseq}/pin",
     responses((status = 200, body = schema::Empty)))]
 pub(super) fn pin_message(input: &Input<'_>) -> Parsed {
-    on_conversation(input, ConversationOp::Pin { cseq: input.cseq()?, on: true })
+    change(None, record::Pin::new(input.conversation()?, input.cseq()?, true))
 }
 
 /// Unpin a message
 #[utoipa::path(delete, path = "/v1/conversations/{conv}/messages/{cseq}/pin",
     responses((status = 200, body = schema::Empty)))]
 pub(super) fn unpin_message(input: &Input<'_>) -> Parsed {
-    on_conversation(input, ConversationOp::Pin { cseq: input.cseq()?, on: false })
+    change(None, record::Pin::new(input.conversation()?, input.cseq()?, false))
 }
 
 /// List the pinned messages
@@ -171,5 +166,9 @@ struct MarkRead {
     responses((status = 200, body = schema::Empty)))]
 pub(super) fn mark_read(input: &Input<'_>) -> Parsed {
     let MarkRead { upto } = input.json()?;
-    on_conversation(input, ConversationOp::Read { user: input.path("user")?, upto })
+    change(Some(input.path("user")?), record::MarkRead::new(input.conversation()?, upto))
+}
+
+fn amend(input: &Input<'_>, user: Option<UserId>, kind: AmendKind) -> Parsed {
+    change(user, record::Amend::new(input.conversation()?, input.cseq()?, kind))
 }

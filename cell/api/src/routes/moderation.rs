@@ -1,5 +1,6 @@
 //! Routes for reports, bans, silences and the load of cells.
 
+use cell_core::record;
 use cell_protocol::limits::COMMENT_CHARS_MAX;
 use cell_protocol::{ErrorCode, Failure};
 use cell_types::{FileId, Timestamp};
@@ -7,10 +8,10 @@ use serde::Deserialize;
 use utoipa::ToSchema;
 
 use super::parameters::{Cursor, Limit, ReportFilter};
-use super::{Action, Parsed, on_conversation};
+use super::{Action, Parsed, change};
 use crate::input::{Input, invalid, too_large};
 use crate::model::{self, ReportId, schema};
-use crate::op::{AppOp, ClusterOp, ConversationOp, Listed, Request};
+use crate::op::{ClusterOp, Listed, Request};
 
 /// List reports
 ///
@@ -40,7 +41,7 @@ pub(super) fn resolve_report(input: &Input<'_>) -> Parsed {
         return Err(too_large("note", format_args!("must have at most {COMMENT_CHARS_MAX} characters")));
     }
     let ReportId(id, report) = report_id(input)?;
-    Ok(Action::Call(Request::Conversation(id, ConversationOp::App(AppOp::Resolve { report, note }))))
+    change(None, record::Resolve::new(id, report, note))
 }
 
 /// Download a file of a reported message
@@ -87,7 +88,7 @@ pub(super) fn list_cells(_: &Input<'_>) -> Parsed {
 }
 
 fn silence(input: &Input<'_>, until: Timestamp) -> Parsed {
-    on_conversation(input, ConversationOp::App(AppOp::Silence { user: input.path("user")?, until }))
+    change(None, record::Silence::new(input.conversation()?, input.path("user")?, until))
 }
 
 fn list(input: &Input<'_>, of: Listed) -> Parsed {

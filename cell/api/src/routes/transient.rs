@@ -1,14 +1,15 @@
 //! Routes for streamed text, signals and annotations.
 
+use cell_core::record;
 use cell_protocol::limits::{BODY_LEN_MAX, SIGNAL_LEN_MAX};
 use cell_types::UserId;
 use serde::Deserialize;
 use utoipa::ToSchema;
 
-use super::{Parsed, on_conversation};
+use super::{Parsed, change, on_conversation};
 use crate::input::{self, DATA_LEN_MAX, Input, too_large};
 use crate::model::{self, Raw, schema};
-use crate::op::{AppOp, ConversationOp};
+use crate::op::ConversationOp;
 
 #[derive(Deserialize, ToSchema)]
 struct SendDelta {
@@ -28,7 +29,7 @@ pub(super) fn send_delta(input: &Input<'_>) -> Parsed {
     if text.len() > BODY_LEN_MAX {
         return Err(too_large("text", format_args!("must have at most {BODY_LEN_MAX} bytes")));
     }
-    on_conversation(input, ConversationOp::App(AppOp::Delta { cseq: input.cseq()?, at, text }))
+    on_conversation(input, ConversationOp::Delta { cseq: input.cseq()?, at, text })
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -47,10 +48,7 @@ struct SendSignal {
     responses((status = 200, body = schema::Empty)))]
 pub(super) fn send_signal(input: &Input<'_>) -> Parsed {
     let SendSignal { from, data } = input.json()?;
-    on_conversation(
-        input,
-        ConversationOp::App(AppOp::Signal { from, data: input::opaque("data", &data, SIGNAL_LEN_MAX)? }),
-    )
+    on_conversation(input, ConversationOp::Signal { from, data: input::opaque("data", &data, SIGNAL_LEN_MAX)? })
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -70,5 +68,5 @@ struct Annotate {
 pub(super) fn annotate_message(input: &Input<'_>) -> Parsed {
     let Annotate { meta, rev } = input.json()?;
     let meta = (meta.get() != "null").then(|| input::opaque("meta", &meta, DATA_LEN_MAX)).transpose()?;
-    on_conversation(input, ConversationOp::App(AppOp::Annotate { cseq: input.cseq()?, meta, revision: rev }))
+    change(None, record::Annotate::new(input.conversation()?, input.cseq()?, meta, rev))
 }

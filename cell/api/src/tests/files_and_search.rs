@@ -1,5 +1,6 @@
 //! What the routes of attachments and searches pass to the backend.
 
+use cell_core::record::{Recipient, ReserveFile};
 use cell_protocol::SearchFilter;
 use cell_types::{Cseq, FileId};
 use serde_json::json;
@@ -15,8 +16,7 @@ async fn a_reservation_is_named_by_its_idempotency_key() {
     let json = json!({"from": "a", "to": {"user": "b"}, "name": "a.png", "size": 5}).to_string();
     api.send(request("write", "POST /v1/files").header("idempotency-key", key), json).await;
     let (request, name) = (key.parse().unwrap(), "a.png".parse().unwrap());
-    let reserve = FileOp::Reserve { request, from: user("a"), to_user: Some(user("b")), name, size: 5 };
-    assert_eq!(api.last(), Request::File(ConversationId::direct(&user("a"), &user("b")), reserve));
+    assert_eq!(api.last(), change(Some("a"), ReserveFile::new(Recipient::User(user("b")), request, name, 5)));
 }
 
 #[tokio::test]
@@ -28,13 +28,17 @@ async fn only_a_request_that_names_files_is_one_about_files() {
         json!({"conv": group(), "after": 0, "msgs": msgs}).to_string()
     };
     for none in [json!([]), Value::Null] {
-        assert!(matches!(api.parsed("POST /v1/messages", &send(none.clone())).await, Request::Conversation(..)));
-        assert!(matches!(api.parsed("POST /v1/imports", &import(none)).await, Request::Import(_)));
+        assert!(
+            matches!(api.parsed("POST /v1/messages", &send(none.clone())).await, Request::Change(it) if matches!(&it.action, Action::Send(send) if send.files.is_empty()))
+        );
+        assert!(
+            matches!(action(api.parsed("POST /v1/imports", &import(none)).await), Action::Import(it) if it.files.is_empty())
+        );
     }
     let sent = api.parsed("POST /v1/messages", &send(json!([FILE, "unknown"]))).await;
-    assert!(matches!(&sent, Request::File(_, FileOp::Send(_, files)) if *files == [file, FileId::named("unknown")]));
+    assert!(matches!(action(sent), Action::Send(it) if it.files == [file, FileId::named("unknown")]));
     let imported = api.parsed("POST /v1/imports", &import(json!([FILE]))).await;
-    assert!(matches!(&imported, Request::ImportFiles(_, files) if *files == [vec![], vec![file]]));
+    assert!(matches!(action(imported), Action::Import(it) if it.files == [vec![], vec![file]]));
     let link = api.parsed(&format!("GET $C/files/{FILE}"), "").await;
     assert_eq!(link, Request::File(group(), FileOp::Link(file)));
 }

@@ -1,10 +1,11 @@
 //! What each route passes to the backend, and what it refuses.
 
+use cell_core::record::*;
 use cell_types::{Cseq, Eseq, GroupHistory, MemberChange, MemberRole, MessageId};
 use serde_json::json;
 
 use super::*;
-use crate::op::{ConversationOp as Op, EventsOp, HistoryPage, Import, ImportedMessage, NewGroup, NewMessage, UserOp};
+use crate::op::{ConversationOp as Op, EventsOp, HistoryPage, UserOp};
 
 /// The version 4 UUID of all-zero random bytes.
 const RANDOM: MessageId = MessageId::from_u128(0x0000_0000_0000_4000_8000_0000_0000_0000);
@@ -17,69 +18,84 @@ fn send(body: &str) -> String {
     format!(r#"{{"from":"a","to":{{"user":"b"}},"body":{body}}}"#)
 }
 
-fn message(request: Request) -> NewMessage {
-    let Request::Conversation(_, Op::Send(message)) = request else { panic!("{request:?}") };
+fn message(request: Request) -> SendMessage {
+    let Action::Send(message) = action(request) else { panic!("no send") };
     message
 }
 
 #[tokio::test]
-async fn conversation_routes_become_their_operations() {
-    let (api, cseq, mid) = (TestApi::new(), Cseq::new(3), RANDOM);
-    let react = |on| Op::React { cseq, user: user("a"), reaction: "👍".parse().unwrap(), on };
+async fn reads_of_a_conversation_become_their_operations() {
+    let (api, cseq) = (TestApi::new(), Cseq::new(3));
     let history = |page, limit| Op::History { page, limit };
-    let system =
-        NewMessage { from: user("shop"), to_user: None, mid, body: body("null"), re: Some(cseq), system: true };
-    let to_group = json!({"from": "shop", "to": {"conv": group()}, "body": null, "re": 3, "system": true, "x": [1]});
-    let role =
-        Op::ChangeMembers { mid, change: MemberChange::Role, users: vec![user("a")], role: Some(MemberRole::Admin) };
     for (line, json, expected) in [
-        ("POST /v1/messages", &*to_group.to_string(), Op::Send(system)),
         ("GET /v1/groups/order%2D1", "", Op::Describe),
         ("GET $C", "", Op::Describe),
-        ("PATCH $C", r#"{"name":"n"}"#, Op::Update { mid, name: Some("n".into()), data: None }),
-        ("PATCH $C", r#"{"name":null,"data":null}"#, Op::Update { mid, name: None, data: Some(body("null")) }),
-        ("DELETE $C", "", Op::Delete(mid)),
         ("GET $C/members?cursor=a%2Bb&limit=0", "", Op::Members { cursor: Some("a+b".into()), limit: 1 }),
-        ("POST $C/members", r#"{"op":"role","users":["a"],"role":"admin"}"#, role),
         ("GET $C/messages", "", history(HistoryPage::Newest, 50)),
         ("GET $C/messages?before=3&limit=101", "", history(HistoryPage::Before(cseq), 100)),
         ("GET $C/messages?after=3", "", history(HistoryPage::After(cseq), 50)),
         ("GET $C/messages?around=3&x=y", "", history(HistoryPage::Around(cseq), 50)),
         ("GET $C/messages?since=3", "", history(HistoryPage::Since(Eseq::new(3)), 50)),
         ("GET $C/messages/3", "", Op::Message(cseq)),
-        ("PATCH $C/messages/3", r#"{"body":1.50}"#, Op::Edit { cseq, mid, body: body("1.50") }),
-        ("DELETE $C/messages/3", "", Op::DeleteMessage(cseq)),
-        ("PUT $C/messages/3/reactions/%F0%9F%91%8D/a", "", react(true)),
-        ("DELETE $C/messages/3/reactions/%F0%9F%91%8D/a", "", react(false)),
-        ("PUT $C/messages/3/pin", "", Op::Pin { cseq, on: true }),
-        ("DELETE $C/messages/3/pin", "", Op::Pin { cseq, on: false }),
         ("GET $C/pins", "", Op::Pins),
-        ("PUT $C/read/a", r#"{"upto":3}"#, Op::Read { user: user("a"), upto: cseq }),
-        ("PUT $C/restrictions", r#"{"frozen":true}"#, Op::Restrict { frozen: true, silenced: Vec::new() }),
-        ("PUT $C/restrictions", r#"{"silenced":["a"]}"#, Op::Restrict { frozen: false, silenced: vec![user("a")] }),
     ] {
         assert_eq!(api.parsed(line, json).await, Request::Conversation(group(), expected), "{line}");
     }
 }
 
 #[tokio::test]
-async fn a_new_conversation_has_the_id_that_its_arguments_determine() {
-    let (api, a, b) = (TestApi::new(), user("a"), user("b"));
-    let direct = Request::Conversation(ConversationId::direct(&a, &b), Op::OpenDirect(b.clone(), a.clone()));
-    assert_eq!(api.parsed("POST /v1/directs", r#"{"users":["b","a"]}"#).await, direct);
-
-    let history = GroupHistory::Join;
-    let plain = NewGroup { mid: RANDOM, name: "n".into(), users: vec![b], owner: None, key: None, data: None, history };
-    let owned = NewGroup { owner: Some(a.clone()), ..plain.clone() };
-    let keyed =
-        NewGroup { key: Some("order-1".into()), data: Some(body("[]")), history: GroupHistory::All, ..owned.clone() };
-    for (fields, id, expected) in [
-        (r#""data":null"#, ConversationId::group_without_owner(RANDOM), plain),
-        (r#""owner":"a""#, ConversationId::group(&a, RANDOM), owned),
-        (r#""owner":"a","key":"order-1","data":[],"history":"all""#, group(), keyed),
+async fn writes_become_changes_of_the_backend_that_level_7_can_carry() {
+    let (api, id, cseq, mid) = (TestApi::new(), group(), Cseq::new(3), RANDOM);
+    let react = |on| change(Some("a"), Amend::new(id, cseq, AmendKind::React { reaction: "👍".parse().unwrap(), on }));
+    let system = SendMessage {
+        re: Some(cseq),
+        is_system: true,
+        ..SendMessage::new(Recipient::Conversation(id), mid, body("null"))
+    };
+    let to_group = json!({"from": "shop", "to": {"conv": group()}, "body": null, "re": 3, "system": true, "x": [1]});
+    let role = ChangeMembers::new(id, Some(mid), MemberChange::Role, vec![user("a")]);
+    let role = ChangeMembers { role: Some(MemberRole::Admin), ..role };
+    let edit = AmendKind::Edit { mid, body: body("1.50") };
+    for (line, json, expected) in [
+        ("POST /v1/messages", &*to_group.to_string(), change(Some("shop"), system)),
+        ("PATCH $C", r#"{"name":"n"}"#, change(None, Update { name: Some("n".into()), ..Update::new(id, mid) })),
+        (
+            "PATCH $C",
+            r#"{"name":null,"data":null}"#,
+            change(None, Update { data: DataChange::Remove, ..Update::new(id, mid) }),
+        ),
+        ("DELETE $C", "", change(None, DeleteGroup::new(id, mid))),
+        ("POST $C/members", r#"{"op":"role","users":["a"],"role":"admin"}"#, change(None, role)),
+        ("PATCH $C/messages/3", r#"{"body":1.50}"#, change(None, Amend::new(id, cseq, edit))),
+        ("DELETE $C/messages/3", "", change(None, Amend::new(id, cseq, AmendKind::Delete))),
+        ("PUT $C/messages/3/reactions/%F0%9F%91%8D/a", "", react(true)),
+        ("DELETE $C/messages/3/reactions/%F0%9F%91%8D/a", "", react(false)),
+        ("PUT $C/messages/3/pin", "", change(None, Pin::new(id, cseq, true))),
+        ("DELETE $C/messages/3/pin", "", change(None, Pin::new(id, cseq, false))),
+        ("PUT $C/messages/3/meta", r#"{"meta":1}"#, change(None, Annotate::new(id, cseq, Some(body("1")), None))),
+        ("PUT $C/read/a", r#"{"upto":3}"#, change(Some("a"), MarkRead::new(id, cseq))),
+        ("PUT $C/restrictions", r#"{"frozen":true}"#, change(None, Restrict::new(id, true, Vec::new()))),
+        ("PUT $C/restrictions", r#"{"silenced":["a"]}"#, change(None, Restrict::new(id, false, vec![user("a")]))),
+        ("PUT $C/silenced/a", "{}", change(None, Silence::new(id, user("a"), Timestamp::MAX))),
+        ("POST /v1/directs", r#"{"users":["b","a"]}"#, change(None, OpenDirect::new((user("b"), user("a"))))),
     ] {
-        let parsed = api.parsed("POST /v1/groups", &format!(r#"{{"name":"n","users":["b"],{fields}}}"#)).await;
-        assert_eq!(parsed, Request::Conversation(id, Op::CreateGroup(expected)));
+        assert_eq!((expected.level(), api.parsed(line, json).await), (cell_types::Level::OLDEST, expected), "{line}");
+    }
+}
+
+#[tokio::test]
+async fn a_new_group_has_the_id_that_its_arguments_determine() {
+    let plain = MakeGroup::new(RANDOM, "n".into(), GroupHistory::Join, vec![user("b")]);
+    let keyed =
+        MakeGroup { key: Some("order-1".into()), data: Some(body("[]")), history: GroupHistory::All, ..plain.clone() };
+    for (fields, id, owner, expected) in [
+        (r#""data":null"#, ConversationId::group_without_owner(RANDOM), None, plain.clone()),
+        (r#""owner":"a""#, ConversationId::group(&user("a"), RANDOM), Some("a"), plain),
+        (r#""owner":"a","key":"order-1","data":[],"history":"all""#, group(), Some("a"), keyed),
+    ] {
+        let parsed =
+            TestApi::new().parsed("POST /v1/groups", &format!(r#"{{"name":"n","users":["b"],{fields}}}"#)).await;
+        assert_eq!((expected.conversation(owner.map(user).as_ref()), parsed), (id, change(owner, expected)));
     }
 }
 
@@ -126,10 +142,16 @@ async fn an_import_reaches_the_leader_whatever_its_times_senders_and_replies() {
     let json = r#"{"users":["a","b"],"after":2,"msgs":[{"from":"c","ts":0,"body":1,"re":9,"reacts":{"x":["b","a"]}}]}"#;
     let reactions = [&b, &a].map(|user| (user.clone(), "x".parse().unwrap())).to_vec();
     let (ts, re) = (Timestamp::default(), Some(Cseq::new(9)));
-    let messages = vec![ImportedMessage { from: user("c"), ts, body: body("1"), re, reactions }];
-    let import =
-        Import { conversation: ConversationId::direct(&a, &b), users: Some((a, b)), after: Cseq::new(2), messages };
-    assert_eq!(TestApi::new().parsed("POST /v1/imports", json).await, Request::Import(import));
+    let messages = vec![ImportedMessage { sender: user("c"), ts, body: body("1"), re, reactions }];
+    let import = Import {
+        conversation: ConversationId::direct(&a, &b),
+        users: Some((a, b)),
+        after: Cseq::new(2),
+        messages,
+        files: Vec::new(),
+        erased: Vec::new(),
+    };
+    assert_eq!(TestApi::new().parsed("POST /v1/imports", json).await, change(None, import));
 }
 
 #[tokio::test]

@@ -1,39 +1,24 @@
 //! Reserving a file, recording its upload, expiring it while it is unattached, and forgetting it. See [`crate::files`].
 
 use cell_types::file::UNATTACHED_FILES_MAX;
-use cell_types::{ConversationId, FileContent, FileId, FileInfo, Level, UserKey};
+use cell_types::{ConversationId, FileId, FileInfo, Level, UserId, UserKey};
 
-use super::conversation::import::import_with;
-use super::conversation::moderate::NO_NEW_DIRECT;
-use super::conversation::send::{Author, Intent, refusal};
+use super::conversation::send::{Author, Intent, NO_NEW_DIRECT, refusal};
 use super::removal::budget::Budget;
-use crate::record::{FileCommand, Recipient, Requester, ReserveFile};
+use crate::record::{Actor, CompleteFile, Recipient, ReleaseFile, ReserveFile};
 use crate::row::{Conversation, DiscardedKey, File, FileKey, Held, Holder, HolderKey};
 use crate::tables::{Tables, expect_row};
-use crate::{Effect, Error, Rejection, Reply};
-
-pub(super) fn run(tables: &mut Tables, effects: &mut Vec<Effect>, command: &FileCommand) -> Result<Reply, Error> {
-    if let Some(Err(rejection)) = command.conversation().map(|id| tables.check_owner(id.home())) {
-        return Ok(Reply::Rejected(rejection));
-    }
-    match command {
-        FileCommand::Reserve(request) => reserve(tables, request),
-        FileCommand::Complete { conversation, file, content } => {
-            complete(tables, FileKey(*conversation, *file), *content)
-        }
-        FileCommand::Import(import, files) => import_with(tables, effects, import, files, &[]),
-        FileCommand::Forget(files) => Ok(forget(tables, files)),
-        FileCommand::Release { uploader, conversation, file } => {
-            tables.discard_own(FileKey(*conversation, *file), uploader).map(|()| Reply::Done)
-        }
-    }
-}
+use crate::{Error, Rejection, Reply};
 
 /// `None` if the file would be reserved.
-pub(super) fn earlier_answer_or_refusal(tables: &Tables, request: &ReserveFile) -> Result<Option<Reply>, Error> {
-    if let Some(first) =
-        tables.existing_file(FileKey(request.conversation(), request.file()), tables.position.log_time)?
-    {
+pub(super) fn earlier_answer_or_refusal(
+    tables: &Tables,
+    (actor, uploader): (&Actor, &UserId),
+    request: &ReserveFile,
+    must_exist: bool,
+) -> Result<Option<Reply>, Error> {
+    let (id, file) = request.file(uploader);
+    if let Some(first) = tables.existing_file(FileKey(id, file), tables.position.log_time)? {
         let is_repeat = (&first.info.name, first.info.size) == (&request.name, request.size);
         return Ok(Some(if is_repeat {
             Reply::Reserved { again: true }
@@ -41,13 +26,19 @@ pub(super) fn earlier_answer_or_refusal(tables: &Tables, request: &ReserveFile) 
             Reply::Rejected(Rejection::MidReuse)
         }));
     }
-    Ok(refuse_reservation(tables, request)?.map(Reply::Rejected))
+    let intent = Intent { sender: uploader, to: &request.to, re: None, author: Author::of(actor, false) };
+    Ok(refuse_reservation(tables, FileKey(id, file), intent, must_exist)?.map(Reply::Rejected))
 }
 
-fn reserve(tables: &mut Tables, request: &ReserveFile) -> Result<Reply, Error> {
-    let ReserveFile { uploader, to, name, size, .. } = request;
-    let (id, file, now) = (request.conversation(), request.file(), tables.position.log_time);
-    if let Some(reply) = earlier_answer_or_refusal(tables, request)? {
+pub(super) fn reserve(
+    tables: &mut Tables,
+    (actor, uploader): (&Actor, &UserId),
+    request: &ReserveFile,
+    must_exist: bool,
+) -> Result<Reply, Error> {
+    let ReserveFile { to, name, size, .. } = request;
+    let ((id, file), now) = (request.file(uploader), tables.position.log_time);
+    if let Some(reply) = earlier_answer_or_refusal(tables, (actor, uploader), request, must_exist)? {
         return Ok(reply);
     }
     if let Recipient::User(other) = to
@@ -68,16 +59,18 @@ fn reserve(tables: &mut Tables, request: &ReserveFile) -> Result<Reply, Error> {
 }
 
 /// Why a file that does not exist cannot be reserved, if so.
-fn refuse_reservation(tables: &Tables, request: &ReserveFile) -> Result<Option<Rejection>, Error> {
-    let (id, file) = (request.conversation(), request.file());
+fn refuse_reservation(
+    tables: &Tables,
+    FileKey(id, file): FileKey,
+    intent: Intent<'_>,
+    must_exist: bool,
+) -> Result<Option<Rejection>, Error> {
     let conversation = tables.conversations.get(&id)?;
-    let index = conversation.as_deref().and_then(|conversation| conversation.index_of(&request.uploader));
-    let author = if request.by == Requester::Backend { Author::Backend } else { Author::Client };
-    let intent = Intent { sender: &request.uploader, to: &request.to, re: None, author };
+    let index = conversation.as_deref().and_then(|conversation| conversation.index_of(intent.sender));
     if let Some(rejection) = refusal(tables, id, intent, conversation.as_deref(), index)? {
         return Ok(Some(rejection));
     }
-    if request.by == (Requester::Client { may_start_direct: false }) && conversation.is_none_or(|it| !it.exists()) {
+    if must_exist && conversation.is_none_or(|it| !it.exists()) {
         return Ok(Some(NO_NEW_DIRECT));
     }
     // The pending deletion would remove the new bytes as well.
@@ -87,14 +80,22 @@ fn refuse_reservation(tables: &Tables, request: &ReserveFile) -> Result<Option<R
             "the file that this request reserved before is being deleted; retry later",
         )));
     }
-    let held = tables.held_files.get(&HolderKey::uploader(id, &request.uploader))?.unwrap_or_default();
+    let held = tables.held_files.get(&HolderKey::uploader(id, intent.sender))?.unwrap_or_default();
     // The oldest one expires first.
     let is_full = held.files.len() >= UNATTACHED_FILES_MAX
         && tables.existing_file(FileKey(id, held.files[0]), tables.position.log_time)?.is_some();
     Ok(is_full.then_some(Rejection::LimitReached("unattached files per user and conversation")))
 }
 
-fn complete(tables: &mut Tables, key: FileKey, content: FileContent) -> Result<Reply, Error> {
+pub(super) fn release(tables: &mut Tables, uploader: &UserId, release: &ReleaseFile) -> Result<Reply, Error> {
+    tables.discard_own(FileKey(release.conversation, release.file), uploader).map(|()| Reply::Done)
+}
+
+pub(super) fn complete(tables: &mut Tables, complete: &CompleteFile) -> Result<Reply, Error> {
+    let (key, content) = (FileKey(complete.conversation, complete.file), complete.content);
+    if let Err(rejection) = tables.check_owner(complete.conversation.home()) {
+        return Ok(Reply::Rejected(rejection));
+    }
     let Some(file) = tables.existing_file(key, tables.position.log_time)? else {
         return Ok(Reply::Rejected(Rejection::NoSuchFile));
     };
@@ -107,7 +108,7 @@ fn complete(tables: &mut Tables, key: FileKey, content: FileContent) -> Result<R
 }
 
 /// The next owner of a range that has moved deletes its files again.
-fn forget(tables: &mut Tables, files: &[(ConversationId, FileId)]) -> Reply {
+pub(super) fn forget(tables: &mut Tables, files: &[(ConversationId, FileId)]) -> Reply {
     for (id, file) in files {
         if tables.owns(id.home()) {
             tables.discarded_files.remove(&DiscardedKey(*id, *file));

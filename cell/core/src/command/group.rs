@@ -7,5 +7,4 @@ pub(super) mod former;
 pub(super) mod join;
 pub(super) mod make_group;
 pub(super) mod recall;
-pub(super) mod rename;
 pub(super) mod update;

@@ -2,13 +2,12 @@
 
 use cell_types::UserId;
 
-use super::conversation::backend::Actor;
 use super::conversation::{amend, pin};
-use crate::record::{Amend, AmendKind, BackendCommand, ConversationCommand, Moderated, Screened, Verdict, Write};
+use crate::record::{Action, Change, Pin, Verdict};
 use crate::row::MessageBlockKey;
 use crate::stored::Amendment;
 use crate::tables::Tables;
-use crate::{Command, Error, Reply, State};
+use crate::{Command, Error, Rejection, Reply, State};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Thawing {
@@ -24,22 +23,12 @@ pub enum Thawing {
 
 impl State {
     pub fn thawing(&self, command: &Command) -> Result<Thawing, Error> {
-        let tables = &self.tables;
-        match command {
-            Command::Amend(amend) => of_amendment(tables, amend, Actor::Client),
-            Command::Identified(identified) => match &identified.write {
-                Write::React(react) => of_amendment(tables, react, Actor::Client),
-                Write::Pin(pin) if self.owns(pin.conversation.home()) && is_sealed(tables, pin)? => {
-                    let decided = pin::decide(tables, (pin.conversation, pin.cseq), pin.on, Some(&pin.by))?;
-                    Ok(decided.map_or_else(Thawing::Needless, |_| needed(Some(&pin.by))))
-                }
-                write => Ok(needed(Some(write.user()))),
-            },
-            Command::Conversation(command) => of_conversation_command(tables, command),
-            Command::Post(post) => Ok(needed(Some(&post.message.sender))),
-            Command::EraseConversation(_) | Command::Erasure(_) => Ok(Thawing::Needed { payer: None, deletes: true }),
-            _ => Ok(needed(None)),
+        let Command::Change(change) = command else { return Ok(Thawing::Needed { payer: None, deletes: false }) };
+        if let Some(Err(rejection)) = change.home().map(|key| self.tables.check_owner(key)) {
+            return Ok(Thawing::Needless(Reply::Rejected(rejection)));
         }
+        let payer = change.actor.client().cloned();
+        Ok(deletes(&self.tables, change)?.map_or_else(Thawing::Needless, |deletes| Thawing::Needed { payer, deletes }))
     }
 
     /// The bytes that a report of this message stores as evidence. A sealed one counts as `sealed_len`.
@@ -55,55 +44,24 @@ impl State {
     }
 }
 
-fn of_conversation_command(tables: &Tables, command: &ConversationCommand) -> Result<Thawing, Error> {
-    match command {
-        ConversationCommand::Moderated(Moderated { command: Screened::Edit(edit), verdict, .. }) => {
-            let change = match (&edit.change, verdict) {
-                (AmendKind::Edit { mid, .. }, Verdict::Replace(body)) => {
-                    AmendKind::Edit { mid: *mid, body: body.clone() }
-                }
-                (change, _) => change.clone(),
-            };
-            Ok(match of_amendment(tables, &Amend { change, ..edit.clone() }, Actor::Client)? {
-                Thawing::Needed { .. } if *verdict == Verdict::Refuse => {
-                    Thawing::Needless(Reply::Rejected(crate::Rejection::Vetoed))
-                }
-                thawing => thawing,
-            })
+/// Whether the change removes data, or its reply if it changes nothing.
+fn deletes(tables: &Tables, change: &Change) -> Result<Result<bool, Reply>, Error> {
+    Ok(match &change.action {
+        Action::Amend(request) => {
+            match amend::decide(tables, &change.actor, &amend::replaced(request, change.stored_body()))? {
+                Ok(_) if change.verdict == Verdict::Refuse => Err(Reply::Rejected(Rejection::Vetoed)),
+                decided => decided.map(|amendment| amendment == Amendment::Deleted),
+            }
         }
-        ConversationCommand::Report(report) | ConversationCommand::Commented(report, _) => Ok(needed(Some(&report.by))),
-        ConversationCommand::Backend(BackendCommand::Amend { conversation, cseq, user, change }) => {
-            let known = tables.conversations.get(conversation)?.filter(|_| tables.owns(conversation.home()));
-            let message =
-                known.map(|known| tables.retained_message(*conversation, &known, *cseq)).transpose()?.flatten();
-            let Some(by) = user.clone().or(message.map(|message| message.sender.clone())) else {
-                return Ok(needed(None));
-            };
-            of_amendment(
-                tables,
-                &Amend { by, conversation: *conversation, cseq: *cseq, change: change.clone() },
-                Actor::Backend,
-            )
+        Action::Pin(request) if is_sealed(tables, request)? => {
+            pin::decide(tables, request, tables.named(&change.actor, request.conversation)?.as_ref())?.map(|_| false)
         }
-        ConversationCommand::Moderated(_) | ConversationCommand::Backend(_) => Ok(needed(None)),
-    }
-}
-
-fn of_amendment(tables: &Tables, amend: &Amend, actor: Actor) -> Result<Thawing, Error> {
-    if let Err(rejection) = tables.check_owner(amend.conversation.home()) {
-        return Ok(Thawing::Needless(Reply::Rejected(rejection)));
-    }
-    let payer = (actor == Actor::Client).then(|| amend.by.clone());
-    let needed = |amendment| Thawing::Needed { payer, deletes: amendment == Amendment::Deleted };
-    Ok(amend::decide(tables, amend, actor)?.map_or_else(Thawing::Needless, needed))
+        action => Ok(matches!(action, Action::EraseConversation(_))),
+    })
 }
 
 /// Retention may have removed the message since the command was applied.
-fn is_sealed(tables: &Tables, pin: &crate::record::Pin) -> Result<bool, Error> {
+fn is_sealed(tables: &Tables, pin: &Pin) -> Result<bool, Error> {
     let block = MessageBlockKey::of(pin.conversation, pin.cseq).block;
     Ok(tables.conversations.get(&pin.conversation)?.is_some_and(|conversation| conversation.is_sealed(block)))
-}
-
-fn needed(payer: Option<&UserId>) -> Thawing {
-    Thawing::Needed { payer: payer.cloned(), deletes: false }
 }

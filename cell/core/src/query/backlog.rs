@@ -16,7 +16,7 @@ use crate::command::{
 };
 use crate::record::{DeliveryKind, ForkInfo, ImportedPrefix, SettingsUpdate};
 use crate::row::{
-    Change, ChangeKey, Conversation, DeliveredReceiptKey, Group, GroupMember, OutboxKey, OwnReadKey,
+    ChangeKey, Conversation, DeliveredReceiptKey, Group, GroupMember, MemberEvent, OutboxKey, OwnReadKey,
     PendingSettingsKey, ReadReceiptKey, WithdrawalKey,
 };
 use crate::store::RowKey;
@@ -147,7 +147,7 @@ impl GroupCache {
     }
 }
 
-type NumberedChange = (Eseq, Arc<Change>);
+type NumberedChange = (Eseq, Arc<MemberEvent>);
 
 /// The content of a pending delivery: events, or an update outside the event order.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -8,8 +8,8 @@ use crate::Error;
 use crate::cold::MessageBlocks;
 use crate::command::{introduction, shown_change};
 use crate::row::{
-    Change, ChangeKey, Conversation, Event, EventBlock, EventBlockKey, Group, GroupDetailsKey, GroupUpdate,
-    GroupUpdateKey, MessageBlock, MessageBlockKey,
+    ChangeKey, Conversation, Event, EventBlock, EventBlockKey, Group, GroupDetailsKey, GroupUpdate, GroupUpdateKey,
+    MemberEvent, MessageBlock, MessageBlockKey,
 };
 use crate::store::Blocks;
 use crate::stored::{Amendment, MailboxKind, Message};
@@ -137,7 +137,7 @@ impl<'a> Events<'a> {
             Event::Created => self.creation(eseq)?,
             Event::Change => {
                 let change = tables.member_changes.get(&ChangeKey { conversation: id, eseq })?;
-                let Change { user, change, role, by, ts } = Change::clone(&*expect_row(change, "change")?);
+                let MemberEvent { user, change, role, by, ts } = MemberEvent::clone(&*expect_row(change, "change")?);
                 LoggedEvent::MemberChanged { user, change, role, by, ts }
             }
             Event::Notice(notice) => match *notice {
@@ -233,36 +233,34 @@ impl<'a> Events<'a> {
 
 #[cfg(test)]
 mod tests {
+    use crate::tests::changes::*;
     use cell_types::{GroupHistory, MessageId, ReportReason};
 
     use super::*;
-    use crate::record::{BackendCommand, CreateGroup, DataChange, Rename, Report, UpdateGroup};
+    use crate::record::*;
     use crate::tests::test_cell::{TestCell, body, user};
 
     #[test]
     fn a_deleted_group_keeps_its_events_as_they_happened_but_no_body() {
         let (mut cell, mid, cseq) = (TestCell::at_newest_level(), MessageId::from_u128, Cseq::new(1));
         let (key, users) = (Some("k".to_owned()), vec![user("alice"), user("bob")]);
-        let create = CreateGroup {
-            mid: mid(1),
-            name: "first".into(),
-            history: GroupHistory::Join,
-            users: vec![user("bob")],
-            owner: Some(user("alice")),
-            key: key.clone(),
-            data: None,
-            left_out: Vec::new(),
-        };
-        let conversation = create.conversation();
-        cell.apply(BackendCommand::CreateGroup(create));
-        let update = |n, data| BackendCommand::UpdateGroup(UpdateGroup { conversation, mid: mid(n), name: None, data });
+        let create = Change::new(
+            Actor::Backend(Some(user("alice"))),
+            MakeGroup {
+                key: key.clone(),
+                ..MakeGroup::new(mid(1), "first".into(), GroupHistory::Join, vec![user("bob")])
+            },
+        );
+        let conversation = create.conversation().unwrap();
+        cell.apply(create);
+        let update = |n, data| backend(Update { data, ..Update::new(conversation, mid(n)) });
         cell.apply(update(2, DataChange::Set(body("1"))));
-        cell.apply(Rename { by: user("alice"), conversation, mid: mid(3), name: "second".into() });
+        cell.apply(client(user("alice"), Update { name: Some("second".into()), ..Update::new(conversation, mid(3)) }));
         cell.apply(update(4, DataChange::Remove));
         cell.send_to_group(conversation, "alice", "secret");
-        cell.apply(Report { by: user("bob"), conversation, cseq, reason: ReportReason::Abuse });
+        cell.apply(client(user("bob"), Report::new(conversation, cseq, ReportReason::Abuse)));
         let message = Message { body: None, ..cell.state.retained_message(conversation, cseq).unwrap().unwrap() };
-        cell.apply(BackendCommand::DeleteGroup { conversation, mid: mid(5) });
+        cell.apply(backend(DeleteGroup::new(conversation, mid(5))));
 
         let tables = &cell.state.tables;
         let (row, group) =

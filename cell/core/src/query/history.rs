@@ -343,7 +343,7 @@ impl<'a> Pager<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::record::{Amend, AmendKind};
+    use crate::record::*;
     use crate::tests::test_cell::*;
 
     /// Returns the page's first and last `cseq`, `more_before` and `more_after`.
@@ -408,7 +408,7 @@ mod tests {
             cell.send("alice", "alice", if number % 16 == 0 { "short" } else { &long });
         }
         for cseq in (1..160).step_by(16).map(Cseq::new) {
-            cell.apply(Amend { by: user("alice"), conversation, cseq, change: AmendKind::Delete });
+            cell.apply(client(user("alice"), Amend::new(conversation, cseq, AmendKind::Delete)));
         }
         cell.checkpoint();
         cell.checkpoint();

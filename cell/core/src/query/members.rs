@@ -191,7 +191,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::record::MarkRead;
+    use crate::record::*;
     use crate::tests::test_cell::*;
 
     #[test]
@@ -201,7 +201,7 @@ mod tests {
         cell.send_to_group(id, "alice", "hello");
         let readers: BTreeSet<_> = (1..=PAGE_LEN + 20).map(|number| user(&format!("u{number}"))).collect();
         for reader in &readers {
-            cell.apply(MarkRead { reader: reader.clone(), conversation: id, upto });
+            cell.apply(client(reader.clone(), MarkRead::new(id, upto)));
         }
         let page = |after| cell.state.receipts(&user("alice"), id, upto, after).unwrap().unwrap();
         let first = page(None);

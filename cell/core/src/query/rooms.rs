@@ -6,7 +6,6 @@ use cell_types::{
 };
 
 use crate::command::join_refusal;
-use crate::record::Join;
 use crate::reply::Rejection;
 use crate::row::{ChangeKey, Conversation, FileKey};
 use crate::stored::MailboxKind;
@@ -36,7 +35,7 @@ type Queried<T> = Result<Result<T, Rejection>, Error>;
 impl State {
     /// The room, if this user may view it.
     pub fn room(&self, user: &UserId, id: ConversationId) -> Queried<Room> {
-        if let Some(rejection) = join_refusal(&self.tables, &Join { user: user.clone(), conversation: id })? {
+        if let Some(rejection) = join_refusal(&self.tables, user, id)? {
             return Ok(Err(rejection));
         }
         self.with_room(id, |conversation| {

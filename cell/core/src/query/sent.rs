@@ -88,15 +88,14 @@ mod tests {
 
     use super::*;
     use crate::Reply;
-    use crate::record::MakeGroup;
+    use crate::record::*;
     use crate::tests::test_cell::*;
 
     #[test]
     fn messages_of_an_earlier_membership_end_where_the_visible_history_begins() {
         let mut cell = TestCell::new();
         let (maker, mid, users) = (user("alice"), MessageId::from_u128(1), vec![user("bob")]);
-        let made =
-            cell.apply(MakeGroup { creator: maker, mid, name: "team".into(), history: GroupHistory::Join, users });
+        let made = cell.apply(client(maker, MakeGroup::new(mid, "team".into(), GroupHistory::Join, users)));
         let Reply::Created { conversation: id } = made else { panic!("{made:?}") };
         cell.send_to_group(id, "bob", "before");
         cell.apply(members("alice", id, MemberChange::Remove, &["bob"]));

@@ -1,16 +1,17 @@
 //! The changes that the application's backend makes to a user's account.
 
-use cell_types::{DeviceId, Level};
-use cell_types::{Timestamp, UserId};
+use cell_types::{DeviceId, Timestamp, UserId};
 use serde::{Deserialize, Serialize};
 
+use super::action::action;
 use crate::stored::ProfileFields;
 
-/// Runs at the user's home. Each change is idempotent.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Account {
-    pub user: UserId,
-    pub change: AccountChange,
+action! {
+    /// Runs at the user's home. Each change is idempotent.
+    pub struct Account {
+        user: UserId,
+        change: AccountChange;
+    }
 }
 
 /// Variants are only appended.
@@ -42,33 +43,4 @@ pub enum AccountChange {
         device: DeviceId,
         address: UserId,
     },
-}
-
-impl Account {
-    pub(crate) fn level(&self) -> Level {
-        match self.change {
-            AccountChange::SetProfile(_)
-            | AccountChange::Ban { .. }
-            | AccountChange::RequestErasure
-            | AccountChange::FinishErasure { .. } => Level::SERVER_API,
-            AccountChange::OwnPush { .. } | AccountChange::ReleasePush { .. } | AccountChange::ConfirmPush { .. } => {
-                Level::ACCOUNT_RECORDS
-            }
-        }
-    }
-
-    /// Its approximate size in the log.
-    pub(crate) fn weight(&self) -> usize {
-        let content = match &self.change {
-            AccountChange::SetProfile(ProfileFields { name, avatar, data }) => {
-                let texts: usize = [name, avatar].into_iter().flatten().map(String::len).sum();
-                texts + data.as_ref().map_or(0, |data| data.as_bytes().len())
-            }
-            AccountChange::Ban { .. } | AccountChange::RequestErasure | AccountChange::FinishErasure { .. } => 0,
-            AccountChange::OwnPush { .. } | AccountChange::ReleasePush { .. } | AccountChange::ConfirmPush { .. } => {
-                128
-            }
-        };
-        64 + self.user.as_str().len() + content
-    }
 }

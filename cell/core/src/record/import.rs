@@ -1,18 +1,25 @@
 //! A batch of history from another chat system, and the outcome of its import.
 
-use cell_types::{Body, ConversationId, Cseq, Reaction, Timestamp, UserId};
+use cell_types::{Body, ConversationId, Cseq, FileId, Reaction, Timestamp, UserId};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-/// Appends all of its messages or none. Runs at the conversation's home.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Import {
-    pub conversation: ConversationId,
-    /// The users of a direct conversation, which is created if it does not exist.
-    pub users: Option<(UserId, UserId)>,
-    /// The messages are numbered from the one after this.
-    pub after: Cseq,
-    pub messages: Vec<ImportedMessage>,
+use super::action::action;
+
+action! {
+    /// Appends all of its messages or none. Runs at the conversation's home.
+    pub struct Import {
+        conversation: ConversationId,
+        /// The users of a direct conversation, which is created if it does not exist.
+        users: Option<(UserId, UserId)>,
+        /// The messages are numbered from the one after this.
+        after: Cseq,
+        messages: Vec<ImportedMessage>;
+        /// A list for each message, or none at all.
+        1 files: Vec<Vec<FileId>>,
+        /// The ascending indexes of the messages that are stored as deleted.
+        2 erased: Vec<usize>,
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,21 +33,10 @@ pub struct ImportedMessage {
 
 impl ImportedMessage {
     /// Covers every field of the message in the request. Later edits and reactions do not change it.
-    pub(crate) fn hash(&self, files: &[cell_types::FileId]) -> crate::row::BodyHash {
+    pub(crate) fn hash(&self, files: &[FileId]) -> crate::row::BodyHash {
         let mut bytes = postcard::to_vec(self).expect("writing to memory cannot fail");
         bytes.extend(files.iter().flat_map(|file| file.to_bytes()));
         crate::store::key::take(&Sha256::digest(bytes)[..16])
-    }
-}
-
-impl Import {
-    /// Its approximate size in the log.
-    pub(super) fn weight(&self) -> usize {
-        let of_message = |message: &ImportedMessage| {
-            let reactions = message.reactions.iter().map(|(user, key)| 2 + user.as_str().len() + key.as_str().len());
-            64 + message.sender.as_str().len() + message.body.as_bytes().len() + reactions.sum::<usize>()
-        };
-        self.messages.iter().map(of_message).sum()
     }
 }
 

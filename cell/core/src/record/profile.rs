@@ -1,9 +1,9 @@
 //! Each command's size, cost and feature level, in one match without a default arm.
 
-use cell_types::{ConversationId, ConversationKind, Level, MemberRole, UserId};
+use cell_types::{ConversationKind, Level, UserId};
 
-use super::{ApplyDeliveries, Command, DeliveryKind, DeliveryRecord, FileCommand, Recipient, content_len};
-use super::{ErasureCommand, Write};
+use super::{Action, ApplyDeliveries, Change, Command, DeliveryKind, DeliveryRecord, Recipient, SendMessage};
+use super::{content_len, level7};
 use crate::stored::MailboxKind;
 use crate::transfer::weigh;
 
@@ -36,73 +36,24 @@ impl Command {
 
     /// The level that a cell must have before this command enters its log.
     pub fn level(&self) -> Level {
-        self.profile().level
+        if let Self::Change(change) = self { level7::level(change) } else { self.profile().level }
     }
 
     /// Inlined, so that each caller computes only its own field.
     #[inline(always)]
     fn profile(&self) -> Profile {
-        let in_conversation = |id: ConversationId, bytes: usize| {
-            let effort = if id.kind() == ConversationKind::Group { GROUP_EFFORT } else { 1 };
-            Profile { bytes: SMALL.bytes + bytes, effort, ..SMALL }
-        };
         let sized = |bytes: usize| Profile { bytes, ..SMALL };
         let listing = |users: &[UserId]| 64 + users.iter().map(|user| 32 + user.as_str().len()).sum::<usize>();
         match self {
-            Self::Send(send) => {
-                let bytes = send.sender.as_str().len() + send.body.as_bytes().len();
-                match send.to {
-                    Recipient::Conversation(id) => in_conversation(id, bytes),
-                    Recipient::User(_) => sized(SMALL.bytes + bytes),
-                }
-            }
-            Self::Post(post) => {
-                let replacement =
-                    if let super::Verdict::Replace(body) = &post.verdict { body.as_bytes().len() } else { 0 };
-                let send = &post.message;
-                let bytes = send.sender.as_str().len()
-                    + send.body.as_bytes().len()
-                    + replacement
-                    + 16 * post.files.len()
-                    + if post.push == cell_types::PushChoice::Usual { 0 } else { 2_048 };
-                let profile = match send.to {
-                    Recipient::Conversation(id) => in_conversation(id, bytes),
-                    Recipient::User(_) => sized(SMALL.bytes + bytes),
-                };
-                Profile { level: Level::TAGGED_RECORDS, ..profile }
-            }
-            Self::Amend(amend) => {
-                in_conversation(amend.conversation, amend.change.body().map_or(0, |body| body.as_bytes().len()))
-            }
-            Self::SetTimer(set) => in_conversation(set.conversation, 0),
-            Self::Identified(identified) => {
-                let profile = match (&identified.write, identified.write.conversation()) {
-                    (Write::ReadAll(_), _) => Profile { effort: 16 * GROUP_EFFORT, ..SMALL },
-                    (_, conversation) => conversation.map_or(SMALL, |id| in_conversation(id, 0)),
-                };
-                Profile { level: Level::VIEWS, ..profile }
-            }
-            Self::Pin(pin) => Profile { level: Level::PINS, ..in_conversation(pin.conversation, 0) },
-            Self::Rename(rename) => {
-                Profile { level: Level::PINS, ..in_conversation(rename.conversation, rename.name.len()) }
-            }
-            Self::Clear(_) => Profile { level: Level::PINS, ..SMALL },
-            Self::MakeGroup(make) => Profile { bytes: listing(&make.users), effort: GROUP_EFFORT, ..SMALL },
-            Self::ChangeMembers(change) => Profile {
-                bytes: listing(&change.users),
-                effort: GROUP_EFFORT * change.part_users().len().max(1),
-                level: if change.role == Some(MemberRole::Owner) { Level::PINS } else { Level::INITIAL },
+            Self::Change(change) => Profile {
+                bytes: SMALL.bytes / 2 + postcard::serialized_size(change).expect("counting bytes cannot fail"),
+                effort: effort(change),
+                level: Level::INITIAL,
             },
-            Self::MakeGroupWithout(make, left_out) => Profile {
-                bytes: listing(&make.users) + listing(left_out),
-                effort: GROUP_EFFORT,
-                level: Level::EXACT_COUNTS,
-            },
-            Self::AddWithout(add, left_out) => Profile {
-                bytes: listing(&add.users) + listing(left_out),
-                effort: GROUP_EFFORT * add.part_users().len().max(1),
-                level: Level::EXACT_COUNTS,
-            },
+            Self::CompleteFile(_) => sized(2 * SMALL.bytes),
+            Self::ForgetFiles(files) => {
+                Profile { effort: 1 + files.len() / 4, ..sized(SMALL.bytes + 48 * files.len()) }
+            }
             Self::FindBlockers(find) => {
                 Profile { bytes: listing(&find.among), effort: GROUP_EFFORT, level: Level::EXACT_COUNTS }
             }
@@ -123,22 +74,9 @@ impl Command {
                 Profile { bytes: SMALL.bytes + bytes, effort: 1 + 2 * rows, level }
             }
             Self::EndResync(_) => Profile { level: Level::ERAS, ..SMALL },
-            Self::Import(import) => Profile {
-                bytes: import.weight(),
-                effort: GROUP_EFFORT + import.messages.len() / 4,
-                level: Level::SERVER_API,
-            },
             Self::Subscription(command) => {
                 Profile { bytes: 64 + 40 * command.items(), effort: 1 + command.items() / 16, level: Level::SERVER_API }
             }
-            Self::Account(account) => Profile { bytes: account.weight(), level: account.level(), ..SMALL },
-            Self::Conversation(command) => {
-                let each = in_conversation(command.conversation(), command.bytes());
-                Profile { effort: each.effort * command.events(), level: command.level(), ..each }
-            }
-            Self::File(command) => file_profile(command),
-            Self::Erasure(command) => erasure_profile(command),
-            Self::EraseConversation(_) => Profile { effort: GROUP_EFFORT, ..SMALL },
             Self::BroadcastHead(_) => Profile { effort: 4 * GROUP_EFFORT, ..SMALL },
             Self::Acknowledge(acks) => sized(48 * acks.devices.len()),
             // The receiver of a move compares its level with the source's, so rows need no level of their own.
@@ -147,13 +85,8 @@ impl Command {
                 Profile { bytes: delivery_bytes(batch), effort: 1, level: delivery_level(batch) }
             }
             Self::AckDeliveries(settle) => sized(80 * settle.acked.len()),
-            Self::RegisterPush(register) => Profile {
-                level: register.level(),
-                ..sized(64 + register.registration.as_ref().map_or(0, |new| new.token.len()))
-            },
             Self::SettlePushes(settle) => sized(96 * settle.pushes.len()),
             Self::Bootstrap(_)
-            | Self::MarkRead(_)
             | Self::Sweep(_)
             | Self::ChangeSetting(_)
             | Self::Activate(_)
@@ -175,50 +108,28 @@ impl Command {
             | Self::InstallRange(_)
             | Self::RefuseRange(_)
             | Self::Decommission
-            | Self::ReplayPushes(_)
-            | Self::Block(_)
-            | Self::Hide(_)
-            | Self::Arrange(_)
-            | Self::RevokeTokens(_)
-            | Self::ForgetConversation(_)
-            | Self::EraseUser(_)
-            | Self::RemoveExpired
-            | Self::ShowPresence(_) => SMALL,
+            | Self::RemoveExpired => SMALL,
         }
     }
 }
 
-fn file_profile(command: &FileCommand) -> Profile {
-    let (bytes, effort) = match command {
-        FileCommand::Reserve(reserve) => (2 * SMALL.bytes + reserve.name.as_str().len(), 2),
-        FileCommand::Complete { .. } | FileCommand::Release { .. } => (2 * SMALL.bytes, 1),
-        FileCommand::Import(import, files) => {
-            let files: usize = files.iter().map(Vec::len).sum();
-            (import.weight() + 16 * files, GROUP_EFFORT + import.messages.len() / 4 + files)
+fn effort(change: &Change) -> usize {
+    let events = match &change.action {
+        // Its conversation's ID would cost a hash.
+        Action::Send(SendMessage { to: Recipient::User(_), .. }) => return 1,
+        Action::MarkRead(_) | Action::Hide(_) | Action::Clear(_) | Action::ReleaseFile(_) => return 1,
+        Action::ReserveFile(_) => return 2,
+        Action::ReadAll(_) => return 16 * GROUP_EFFORT,
+        Action::EraseConversation(_) => return GROUP_EFFORT,
+        Action::Import(import) => {
+            return GROUP_EFFORT + import.messages.len() / 4 + import.files.iter().map(Vec::len).sum::<usize>();
         }
-        FileCommand::Forget(files) => (SMALL.bytes + 48 * files.len(), 1 + files.len() / 4),
+        Action::ChangeMembers(change) => change.part_users().len().max(1),
+        // It notifies as many members as one head broadcast command does.
+        Action::DeleteGroup(_) => 4,
+        _ => 1,
     };
-    let level = match command {
-        FileCommand::Complete { content, .. } => content.media_type.level(),
-        FileCommand::Release { .. } => Level::MEDIA,
-        FileCommand::Reserve(_) | FileCommand::Import(..) | FileCommand::Forget(_) => Level::ATTACHMENTS,
-    };
-    Profile { bytes, effort, level }
-}
-
-fn erasure_profile(command: &ErasureCommand) -> Profile {
-    let (bytes, effort) = match command {
-        ErasureCommand::Import(import, files, _) => {
-            let files: usize = files.iter().map(Vec::len).sum();
-            (import.weight() + 16 * files, GROUP_EFFORT + import.messages.len() / 4 + files)
-        }
-        ErasureCommand::RepeatInConversation(..) => (SMALL.bytes, GROUP_EFFORT),
-        ErasureCommand::WithoutSealed(..) => {
-            return Profile { effort: GROUP_EFFORT, level: Level::UNREADABLE_HISTORY, ..SMALL };
-        }
-        ErasureCommand::Fence(..) | ErasureCommand::RepeatAtHome(..) => (SMALL.bytes, 1),
-    };
-    Profile { bytes, effort, level: Level::ACCOUNT_RECORDS }
+    events * if change.conversation().is_some_and(|id| id.kind() == ConversationKind::Group) { GROUP_EFFORT } else { 1 }
 }
 
 fn delivery_bytes(batch: &ApplyDeliveries) -> usize {

@@ -1,26 +1,16 @@
 //! Commands for push notifications. They run at the user's home.
 
-use cell_types::{DeviceId, Level, PushRegistration, Useq, UserId};
+use cell_types::{DeviceId, PushRegistration, Useq, UserId};
 use serde::{Deserialize, Serialize};
 
+use super::action::action;
 use crate::stored::DeadPush;
 
-/// Registers a device with a push provider, or unregisters it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RegisterPush {
-    pub user: UserId,
-    pub device: DeviceId,
-    pub registration: Option<PushRegistration>,
-}
-
-impl RegisterPush {
-    /// A program below level 6 knows no push hubs. As a leader, it would abandon every notification to such a device.
-    pub(crate) fn level(&self) -> Level {
-        match self.registration.as_ref().map(|new| &*new.provider) {
-            _ if self.registration.as_ref().is_some_and(PushRegistration::is_extended) => Level::APPS,
-            Some("sns" | "azure" | "onesignal") => Level::ATTACHMENTS,
-            _ => Level::INITIAL,
-        }
+action! {
+    /// Registers a device with a push provider, or unregisters it.
+    pub struct RegisterPush {
+        device: DeviceId,
+        registration: Option<PushRegistration>;
     }
 }
 
@@ -43,8 +33,9 @@ pub struct SettledPush {
     pub dead: Vec<DeadPush>,
 }
 
-/// Retries a user's abandoned notifications.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ReplayPushes {
-    pub user: UserId,
+action! {
+    /// Retries a user's abandoned notifications.
+    pub struct ReplayPushes {
+        user: UserId;
+    }
 }

@@ -1,28 +1,44 @@
-//! Administrative commands for one user.
+//! An administrator's actions on one user.
 
-use cell_types::{ConversationId, Cseq, DeviceId, Eseq, UserId};
+use cell_types::{ConversationId, Cseq, DeviceId, Eseq, Timestamp, UserId};
 use serde::{Deserialize, Serialize};
 
-/// Revokes the tokens that were issued to a user so far, and closes their sessions. Runs at the user's home. A repeat
-/// also revokes the tokens that were issued in between.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RevokeTokens {
-    pub user: UserId,
-    /// If set, the tokens are refused only on this device.
-    pub device: Option<DeviceId>,
-    /// The number of milliseconds by which the token issuer's clock may be ahead. Tokens that are issued within that
-    /// time are also revoked.
-    pub skew_millis: u64,
+use super::action::action;
+
+action! {
+    /// Revokes the tokens that were issued to a user so far, and closes their sessions. Runs at the user's home. A repeat
+    /// also revokes the tokens that were issued in between.
+    pub struct RevokeTokens {
+        user: UserId,
+        /// If set, the tokens are refused only on this device.
+        device: Option<DeviceId>,
+        /// The number of milliseconds by which the token issuer's clock may be ahead. Tokens that are issued within that
+        /// time are also revoked.
+        skew_millis: u64;
+    }
 }
 
-/// Erases a batch of a user's messages and reactions from a conversation. The last batch removes the user from a group,
-/// or hides a direct conversation's history from the user. Runs at the conversation's home.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct EraseConversation {
-    pub user: UserId,
-    pub conversation: ConversationId,
-    /// The position that the earlier batches have reached.
-    pub after: Cseq,
+action! {
+    /// For every cell: its leader refuses writes of this user whose token was issued before this time.
+    pub struct FenceUser {
+        user: UserId,
+        before: Timestamp;
+    }
+}
+
+action! {
+    /// Erases a batch of a user's messages and reactions from a conversation. The last batch removes the user from a group,
+    /// or hides a direct conversation's history from the user. Runs at the conversation's home.
+    pub struct EraseConversation {
+        user: UserId,
+        conversation: ConversationId,
+        /// The position that the earlier batches have reached.
+        after: Cseq;
+        /// Repeats an erasure that ended at this time. What is newer belongs to the ID's next owner, and stays.
+        1 before: Option<Timestamp>,
+        /// Hides the data in sealed blocks instead of reading them, and discards the user's files there.
+        2 hides_sealed: bool,
+    }
 }
 
 /// A conversation's position at the time when a user was erased from it.
@@ -34,16 +50,20 @@ pub struct ErasedUpto {
     pub cseq: Cseq,
 }
 
-/// Follows [`EraseConversation`], and removes the conversation's data from the user's home, where it runs.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ForgetConversation {
-    pub user: UserId,
-    pub conversation: ConversationId,
-    pub upto: ErasedUpto,
+action! {
+    /// Follows [`EraseConversation`], and removes the conversation's data from the user's home, where it runs.
+    pub struct ForgetConversation {
+        user: UserId,
+        conversation: ConversationId,
+        upto: ErasedUpto;
+    }
 }
 
-/// Empties a user's mailbox in batches, and forgets the devices. Runs at the user's home.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct EraseUser {
-    pub user: UserId,
+action! {
+    /// Empties a user's mailbox in batches, and forgets the devices. Runs at the user's home.
+    pub struct EraseUser {
+        user: UserId;
+        /// As in [`EraseConversation`].
+        1 before: Option<Timestamp>,
+    }
 }

@@ -1,50 +1,59 @@
-//! Commands for a user's own settings: blocks, hidden messages, mute, archive and presence.
+//! The actions on a user's own settings: blocks, hidden messages, mute, archive and presence.
 
-use cell_types::{Audience, ConversationId, Cseq, Timestamp, UserId};
+use cell_types::{Audience, ConversationId, Cseq, Notify, Tag, Timestamp, UserId};
 use serde::{Deserialize, Serialize};
 
+use super::action::action;
 use crate::hidden::HiddenMessages;
 
-/// Blocks or unblocks `user` in the direct conversation with `by`, which need not exist yet. Runs at that
-/// conversation's home. Idempotent.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Block {
-    pub by: UserId,
-    pub user: UserId,
-    pub on: bool,
+action! {
+    /// Blocks or unblocks `user` in their direct conversation, which need not exist yet. Runs at its home.
+    pub struct Block {
+        user: UserId,
+        on: bool;
+    }
 }
 
-/// Hides a message for one member. Runs at the conversation's home. Idempotent.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Hide {
-    pub by: UserId,
-    pub conversation: ConversationId,
-    pub cseq: Cseq,
+action! {
+    /// Hides a message for one member. Runs at the conversation's home.
+    pub struct Hide {
+        conversation: ConversationId,
+        cseq: Cseq;
+    }
 }
 
-/// Hides all messages up to `upto` for one member. Runs at the conversation's home. Idempotent.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Clear {
-    pub by: UserId,
-    pub conversation: ConversationId,
-    pub upto: Cseq,
+action! {
+    /// Hides all messages up to `upto` for one member. Runs at the conversation's home.
+    pub struct Clear {
+        conversation: ConversationId,
+        upto: Cseq;
+    }
 }
 
-/// Mutes or archives a conversation for one member. Runs at the user's home. `None` leaves a setting unchanged.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Arrange {
-    pub user: UserId,
-    pub conversation: ConversationId,
-    /// Zero unmutes the conversation.
-    pub mute_until: Option<Timestamp>,
-    pub archived: Option<bool>,
+action! {
+    /// Mutes, archives or marks a conversation for one member. Runs at the user's home. `None` leaves a setting unchanged.
+    pub struct Arrange {
+        conversation: ConversationId;
+        /// Zero unmutes the conversation.
+        1 mute_until: Option<Timestamp>,
+        2 archived: Option<bool>,
+        3 marked: Option<bool>,
+        4 notify: Option<Notify>,
+    }
 }
 
-/// Sets who may see a user's presence. Runs at the user's home.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ShowPresence {
-    pub user: UserId,
-    pub to: Audience,
+action! {
+    /// Reads a user's conversations, a part in each log entry. Runs at the user's home.
+    pub struct ReadAll {
+        tag: Option<Tag>;
+    }
+}
+
+action! {
+    /// Sets who may see a user's presence. Runs at the user's home.
+    pub struct ShowPresence {
+        to: Audience;
+    }
 }
 
 /// One version of the settings that a conversation's home stores for one member.

@@ -252,14 +252,14 @@ conversation_key!(GroupKey, kind: 22, is_due: false);
 
 /// A membership change: a user joined, left, or got another role.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Change {
+pub(crate) struct MemberEvent {
     pub(crate) user: UserId,
     pub(crate) change: MemberChange,
     pub(crate) role: Option<MemberRole>,
     pub(crate) by: UserId,
     pub(crate) ts: Timestamp,
 }
-postcard_row!(Change, "change");
+postcard_row!(MemberEvent, "change");
 
 /// A change's position in the conversation's event log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

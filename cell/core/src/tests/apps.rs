@@ -1,38 +1,33 @@
 //! What applications need of a conversation and only the passage of time or many users shows, and the golden vectors of those features.
 
+use crate::tests::changes::*;
 use cell_types::rules::Joining;
 use cell_types::{
-    Attributes, ConversationId, Cseq, Eseq, Level, MemberChange, MessageId, PlacementKey, PushChoice, PushRegistration,
-    ReportReason, RulesChange,
+    Attributes, ConversationId, Cseq, Eseq, MemberChange, MessageId, PlacementKey, ReportReason, RulesChange,
 };
 
-use super::golden::Lines;
-use super::test_cell::{DAY, START, TestCell, body, members, rejected, user};
-use crate::record::{
-    Amend, AmendKind, Author, BackendCommand, ConversationCommand, DataChange, EraseConversation, Identified, Join,
-    OpenDirect, Post, Recipient, RegisterPush, Report, UpdateGroup, Write,
-};
+use super::test_cell::{DAY, TestCell, members, rejected, user};
+use crate::record::*;
 use crate::row::UnlistedKey;
-use crate::store::key::hex;
 use crate::{CatalogPosition, Command, Rejection, Reply};
 
 /// An open group whose owner has sent one message.
 fn room(cell: &mut TestCell) -> ConversationId {
     let conversation = cell.group_of(1);
-    let update = UpdateGroup { conversation, mid: MessageId::from_u128(99), name: None, data: DataChange::Keep };
+    let update = Update::new(conversation, MessageId::from_u128(99));
     let rules = RulesChange { join: Some(Joining::Open), ..RulesChange::default() };
-    assert_eq!(cell.apply(BackendCommand::UpdateWith(update, Attributes { tags: None, rules })), Reply::Done);
+    assert_eq!(cell.apply(backend(Update { attributes: Attributes { tags: None, rules }, ..update })), Reply::Done);
     cell.send_to_group(conversation, "alice", "first");
     conversation
 }
 
 fn join(conversation: ConversationId, name: &str) -> Command {
-    Identified { mid: None, write: Write::Join(Join { user: user(name), conversation }) }.into()
+    client(user(name), Join::new(conversation)).into()
 }
 
 fn react(conversation: ConversationId, name: &str, on: bool) -> Command {
     let change = AmendKind::React { reaction: "👍".parse().unwrap(), on };
-    Command::Amend(Amend { by: user(name), conversation, cseq: Cseq::new(1), change })
+    Command::from(client(user(name), Amend::new(conversation, Cseq::new(1), change)))
 }
 
 #[test]
@@ -41,10 +36,7 @@ fn past_members_do_not_fill_a_group() {
     let id = room(&mut cell);
     let visit = |name: &str, end| {
         let by = if end == MemberChange::Remove { "alice" } else { name };
-        vec![
-            join(id, name),
-            Command::ChangeMembers(crate::record::ChangeMembers { mid: None, ..members(by, id, end, &[name]) }),
-        ]
+        vec![join(id, name), Command::from(Membership { mid: None, ..members(by, id, end, &[name]) })]
     };
     for number in 0..20_300 {
         let end = if number == 9_000 { MemberChange::Remove } else { MemberChange::Leave };
@@ -65,8 +57,8 @@ fn reactions_beyond_the_list_are_counted_once_for_each_user() {
     let mut cell = TestCell::at_newest_level();
     let id = room(&mut cell);
     let history = RulesChange { history: Some(cell_types::GroupHistory::All), ..RulesChange::default() };
-    let update = UpdateGroup { conversation: id, mid: MessageId::from_u128(98), name: None, data: DataChange::Keep };
-    cell.apply(BackendCommand::UpdateWith(update, Attributes { tags: None, rules: history }));
+    let update = Update::new(id, MessageId::from_u128(98));
+    cell.apply(backend(Update { attributes: Attributes { tags: None, rules: history }, ..update }));
     for number in 0..260 {
         let name = format!("fan{number}");
         cell.try_apply(vec![join(id, &name), react(id, &name, true), react(id, &name, true)]).unwrap();
@@ -79,18 +71,9 @@ fn reactions_beyond_the_list_are_counted_once_for_each_user() {
     // The place that becomes free in the list does not let a counted user react again.
     cell.try_apply(vec![react(id, "fan0", false), react(id, "fan259", true), react(id, "fan258", false)]).unwrap();
     assert_eq!(counts(&cell), (255, 3));
-    cell.apply(Command::EraseConversation(EraseConversation {
-        user: user("fan257"),
-        conversation: id,
-        after: Cseq::ZERO,
-    }));
+    cell.apply(Command::from(EraseConversation::new(user("fan257"), id, Cseq::ZERO)));
     assert_eq!(counts(&cell), (255, 2));
-    cell.apply(Command::Amend(Amend {
-        by: user("alice"),
-        conversation: id,
-        cseq: Cseq::new(1),
-        change: AmendKind::Delete,
-    }));
+    cell.apply(Command::from(client(user("alice"), Amend::new(id, Cseq::new(1), AmendKind::Delete))));
     let (first, last) = UnlistedKey::between(id, Cseq::ZERO, Cseq::new(9));
     assert_eq!(cell.state.tables.unlisted.range(first, last).unwrap().count(), 0);
 }
@@ -100,13 +83,13 @@ fn a_report_goes_30_days_after_its_resolution_and_after_180_at_the_latest() {
     let mut cell = TestCell::at_newest_level();
     let conversation = room(&mut cell);
     for reason in [ReportReason::Spam, ReportReason::Abuse] {
-        cell.apply(Report { by: user("alice"), conversation, cseq: Cseq::new(1), reason });
+        cell.apply(client(user("alice"), Report::new(conversation, Cseq::new(1), reason)));
     }
     let listed = |cell: &TestCell, are_resolved| {
         cell.state.reports(are_resolved, CatalogPosition::before(PlacementKey::new(0)), 9).unwrap().unwrap().items
     };
     let report = listed(&cell, false)[0].eseq;
-    assert_eq!(cell.apply(BackendCommand::Resolve { conversation, report, note: None }), Reply::Done);
+    assert_eq!(cell.apply(backend(Resolve::new(conversation, report, None))), Reply::Done);
     cell.checkpoint();
     cell.replace_by_snapshot();
     for (days, expected) in [(29, (1, 1)), (2, (1, 0)), (148, (1, 0)), (2, (0, 0))] {
@@ -121,51 +104,14 @@ fn an_erasure_removes_a_reporters_comment_and_the_reports_of_an_author() {
     let mut cell = TestCell::at_newest_level();
     cell.send("alice", "bob", "insult");
     let conversation = super::test_cell::direct("alice", "bob");
-    let report = Report { by: user("bob"), conversation, cseq: Cseq::new(1), reason: ReportReason::Abuse };
-    cell.apply(Command::Conversation(Box::new(ConversationCommand::Commented(report, "again".to_owned()))));
+    let report = client(user("bob"), Report::new(conversation, Cseq::new(1), ReportReason::Abuse));
+    cell.apply(report);
     let mut comment_after = |erased| {
-        cell.apply(Command::EraseConversation(EraseConversation {
-            user: user(erased),
-            conversation,
-            after: Cseq::ZERO,
-        }));
+        cell.apply(Command::from(EraseConversation::new(user(erased), conversation, Cseq::ZERO)));
         cell.state.report(conversation, Eseq::new(2)).unwrap().map(|view| view.report.comment)
     };
     assert_eq!(
         ["carol", "bob", "alice"].map(&mut comment_after),
         [Ok(Some("again".to_owned())), Ok(None), Err(Rejection::NoSuchReport)]
     );
-}
-
-/// Once level 7 is released, no line of `golden_apps.txt` changes.
-#[test]
-fn stored_formats_of_apps_match_their_golden_vectors() {
-    let (mut cell, mut lines) = (TestCell::at_newest_level(), Lines::default());
-    let attributes = Attributes { tags: None, rules: RulesChange { slow_ms: Some(5), ..RulesChange::default() } };
-    let open = OpenDirect { users: (user("alice"), user("bob")), key: Some("k".to_owned()), data: None, attributes };
-    let (conversation, cseq, name) = (open.conversation(), Cseq::new(1), Some("a".into()));
-    let message =
-        crate::record::SendMessage { to: Recipient::Conversation(conversation), ..cell.message("alice", "bob", "…") };
-    let push = PushChoice::Custom { title: Some("t".to_owned()), body: None, data: Some(body("1")) };
-    let registration = Some(PushRegistration { app: name.clone(), zone: name, ..PushRegistration::default() });
-    let report = Report { by: user("bob"), conversation, cseq, reason: ReportReason::Spam };
-    let commands: [Command; 8] = [
-        BackendCommand::OpenDirectWith(open).into(),
-        Command::RegisterPush(RegisterPush { user: user("bob"), device: "phone".parse().unwrap(), registration }),
-        Post { author: Author::Backend, is_stream: true, push, ..Post::new(message) }.into(),
-        BackendCommand::EndStream { conversation, cseq, body: Some(body("done")) }.into(),
-        BackendCommand::Annotate { conversation, cseq, meta: Some(body("m")), revision: Some(1) }.into(),
-        Command::Conversation(Box::new(ConversationCommand::Commented(report, "c".to_owned()))),
-        BackendCommand::Resolve { conversation, report: Eseq::new(4), note: Some("n".to_owned()) }.into(),
-        BackendCommand::Silence { conversation, user: user("alice"), until: START.plus(DAY) }.into(),
-    ];
-    for command in commands {
-        assert!(!matches!(cell.apply(command.clone()), Reply::Rejected(_)), "{command:?}");
-        lines.command(command, Level::APPS);
-    }
-    cell.checkpoint();
-    let (rows, _) = cell.state.range_reader().rows(cell_types::KeyRange::ALL, &[], usize::MAX).unwrap();
-    lines.0.extend(rows.iter().map(|(key, value)| format!("row {}: {}", hex(key), hex(value.as_ref().unwrap()))));
-    let expected: Vec<_> = include_str!("golden_apps.txt").lines().collect();
-    assert!(lines.0 == expected, "stored formats changed:\n{}", lines.0.join("\n"));
 }

@@ -3,6 +3,7 @@
 mod random;
 mod unreadable;
 
+use crate::tests::changes::*;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -13,7 +14,7 @@ use super::test_cell::{DAY, START, TestCell, body, direct, user};
 use crate::cold::{
     Built, Cursor, Damaged, ErasureStep, Live, Loaded, Need, Rules, Secret, Segment, SegmentBuilder, SegmentId, faulted,
 };
-use crate::record::{Amend, AmendKind, ColdCommand, Import, ImportedMessage};
+use crate::record::*;
 use crate::row::MessageBlockKey;
 use crate::scan::{Matcher, PageLimits, ScanResult, Span};
 use crate::store::{Entity, RowKey};
@@ -64,7 +65,7 @@ impl Sealing {
         let after =
             self.cell.state.tables.conversations.get(&conversation).unwrap().map_or(Cseq::ZERO, |known| known.head);
         let messages = texts.into_iter().map(message).collect();
-        self.apply(Import { conversation, users: Some((user("alice"), user("bob"))), after, messages });
+        self.apply(Import::new(conversation, Some((user("alice"), user("bob"))), after, messages));
     }
 
     fn fetch(&mut self, need: &Need) -> Vec<Loaded> {
@@ -192,7 +193,7 @@ impl Sealing {
     }
 
     fn amend(&mut self, cseq: u64, change: AmendKind) -> Reply {
-        self.apply(Amend { by: user("alice"), conversation: direct("alice", "bob"), cseq: Cseq::new(cseq), change })
+        self.apply(client(user("alice"), Amend::new(direct("alice", "bob"), Cseq::new(cseq), change)))
     }
 
     fn edit(&mut self, cseq: u64, text: &str) -> Reply {

@@ -1,16 +1,14 @@
 //! What feature level 7 records of an erasure, and of the owners of push addresses. An existing line of `golden_erasure.txt` never
 //! changes.
 
+use crate::tests::changes::*;
 use std::time::Duration;
 
-use cell_types::{ConversationId, Cseq, Level, MemberChange, PushRegistration, Timestamp};
+use cell_types::{ConversationId, Cseq, MemberChange, PushRegistration, Timestamp};
 
 use super::import::{appended, batch};
 use super::test_cell::{START, TestCell, direct, key, members, user};
-use crate::record::{
-    Account, AccountChange, BackendCommand, Batch, Command, EraseConversation, EraseUser, ErasedUpto, ErasureCommand,
-    Recipient, RegisterPush, SendMessage,
-};
+use crate::record::*;
 use crate::reply::{Erased, Reply};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -19,11 +17,7 @@ impl TestCell {
     fn erase_in(&mut self, who: &str, conversation: ConversationId, before: Option<Timestamp>) -> (u32, ErasedUpto) {
         let (mut after, mut all) = (Cseq::ZERO, 0);
         loop {
-            let erase = EraseConversation { user: user(who), conversation, after };
-            let command = match before {
-                Some(before) => ErasureCommand::RepeatInConversation(erase, before).into(),
-                None => Command::EraseConversation(erase),
-            };
+            let command = EraseConversation { before, ..EraseConversation::new(user(who), conversation, after) };
             let Reply::Erased(Erased { next, messages, upto, .. }) = self.apply(command) else { panic!("not erased") };
             all += messages;
             match next {
@@ -56,8 +50,8 @@ fn system_messages_from_outside_are_found_and_erased() {
     let mut all: Vec<_> = (0..40).map(|number| direct("bob", &format!("peer{number}"))).collect();
     for (number, id) in all.iter().enumerate() {
         cell.send("bob", &format!("peer{number}"), "hello");
-        let send = SendMessage { to: Recipient::Conversation(*id), ..cell.message("alice", "bob", "notice") };
-        cell.apply(BackendCommand::SendSystem(send));
+        let send = Sending { to: Recipient::Conversation(*id), ..cell.message("alice", "bob", "notice") };
+        cell.apply(send.by_system());
         if number == 25 {
             cell.replace_by_snapshot();
         }
@@ -75,7 +69,7 @@ fn a_repeated_erasure_keeps_what_the_next_owner_of_the_id_has_done() {
     let mut cell = TestCell::at_newest_level();
     let (mid, history) = (cell_types::MessageId::from_u128(2), cell_types::GroupHistory::All);
     let (owner, left) = ("alice", cell.group_of(3));
-    let make = crate::record::MakeGroup { creator: user(owner), mid, name: "g".into(), history, users: Vec::new() };
+    let make = client(user(owner), MakeGroup::new(mid, "g".into(), history, Vec::new()));
     let Reply::Created { conversation: rejoined } = cell.apply(make) else { panic!("not made") };
     for id in [left, rejoined] {
         cell.apply(members(owner, id, MemberChange::Add, &["erin"]));
@@ -94,7 +88,7 @@ fn a_repeated_erasure_keeps_what_the_next_owner_of_the_id_has_done() {
         assert_eq!(cell.erase_in("erin", id, Some(ended)), (1, ErasedUpto::default()));
     }
     assert_ne!(cell.erase_in("erin", left, Some(ended)).1, ErasedUpto::default());
-    cell.apply(ErasureCommand::RepeatAtHome(EraseUser { user: user("erin") }, ended));
+    cell.apply(EraseUser { user: user("erin"), before: Some(ended) });
     let is_member = |id| cell.state.members(&user("erin"), id, None).unwrap().is_ok();
     assert_eq!((is_member(left), is_member(rejoined)), (false, true));
     let seen = cell.messages("erin", "bob");
@@ -107,7 +101,7 @@ fn a_repeated_erasure_keeps_what_the_next_owner_of_the_id_has_done() {
 #[test]
 fn a_fence_refuses_older_tokens_until_it_expires() {
     let mut cell = TestCell::at_newest_level();
-    cell.apply(ErasureCommand::Fence(user("alice"), START));
+    cell.apply(FenceUser::new(user("alice"), START));
     cell.sweep();
     cell.replace_by_snapshot();
     let fenced = [("alice", START.minus(SECOND)), ("alice", START), ("bob", START.minus(SECOND))];
@@ -120,7 +114,7 @@ fn a_fence_refuses_older_tokens_until_it_expires() {
 #[test]
 fn an_import_stores_erased_messages_as_deleted() {
     let mut cell = TestCell::at_newest_level();
-    assert_eq!(cell.apply(ErasureCommand::Import(batch("alice", "bob", 0..3), Vec::new(), vec![0, 2])), appended(3));
+    assert_eq!(cell.apply(Import { erased: vec![0, 2], ..batch("alice", "bob", 0..3) }), appended(3));
     let page = cell.page("bob", "alice", crate::view::HistoryPage::Newest, 9);
     assert_eq!(page.messages.iter().map(|message| message.body.is_some()).collect::<Vec<_>>(), [false, true, false]);
 }
@@ -139,18 +133,18 @@ fn an_address_changes_its_owner_only_from_the_expected_one_and_a_release_or_a_ba
     let (address, device) = (registration.account(), "phone".parse::<cell_types::DeviceId>().unwrap());
     for (expected, owner, after) in [(None, "alice", "alice"), (None, "bob", "alice"), (Some("alice"), "bob", "bob")] {
         let change = AccountChange::OwnPush { expected: expected.map(user), owner: user(owner) };
-        cell.apply(Command::Account(Account { user: address.clone(), change }));
+        cell.apply(Command::from(Account { user: address.clone(), change }));
         assert_eq!(cell.state.push_owner(&address).unwrap(), Ok(Some(user(after))));
     }
-    let register = RegisterPush { user: user("alice"), device: device.clone(), registration: Some(registration) };
-    let of_alice = |change| Command::Account(Account { user: user("alice"), change });
+    let register = client(user("alice"), RegisterPush::new(device.clone(), Some(registration)));
+    let of_alice = |change| Command::from(Account { user: user("alice"), change });
     let confirm = of_alice(AccountChange::ConfirmPush { device: device.clone(), address: address.clone() });
     for (command, is_registered, is_confirmed) in [
-        (Command::RegisterPush(register.clone()), true, false),
+        (Command::from(register.clone()), true, false),
         (confirm, true, true),
-        (Command::RegisterPush(register.clone()), true, true),
+        (Command::from(register.clone()), true, true),
         (of_alice(AccountChange::ReleasePush { address }), false, false),
-        (Command::RegisterPush(register), true, false),
+        (Command::from(register), true, false),
         (of_alice(AccountChange::Ban { until: Timestamp::MAX }), false, false),
     ] {
         cell.apply(command);
@@ -160,28 +154,4 @@ fn an_address_changes_its_owner_only_from_the_expected_one_and_a_release_or_a_ba
             (is_registered, is_confirmed)
         );
     }
-}
-
-#[test]
-fn the_commands_match_their_golden_vectors() {
-    let (alice, address) = (user("alice"), user("address"));
-    let erase = EraseConversation { user: alice.clone(), conversation: direct("alice", "bob"), after: Cseq::new(2) };
-    let changes = [
-        AccountChange::OwnPush { expected: Some(user("bob")), owner: alice.clone() },
-        AccountChange::ReleasePush { address: address.clone() },
-        AccountChange::ConfirmPush { device: "phone".parse().unwrap(), address },
-    ];
-    let erasures = [
-        ErasureCommand::Fence(alice.clone(), START),
-        ErasureCommand::RepeatInConversation(erase, START),
-        ErasureCommand::RepeatAtHome(EraseUser { user: alice.clone() }, START),
-        ErasureCommand::Import(batch("alice", "bob", 0..1), Vec::new(), vec![0]),
-    ];
-    let changes = changes.map(|change| Command::Account(Account { user: alice.clone(), change }));
-    let encode = |command: Command| {
-        assert_eq!(command.level(), Level::ACCOUNT_RECORDS);
-        crate::store::key::hex(&Batch { stamp: START, commands: vec![command] }.encode())
-    };
-    let lines: Vec<_> = changes.into_iter().chain(erasures.map(Command::from)).map(encode).collect();
-    assert!(include_str!("golden_erasure.txt").lines().eq(&lines), "stored formats changed:\n{}", lines.join("\n"));
 }

@@ -14,9 +14,8 @@ use crate::{Command, Rejection, Reply};
 const RESERVED: Reply = Reply::Reserved { again: false };
 const NO_FILE: Reply = Reply::Rejected(Rejection::NoSuchFile);
 
-pub(crate) fn reservation(from: &str, to: Recipient, request: u128) -> ReserveFile {
-    let (request, name) = (MessageId::from_u128(request), "cat.png".parse().unwrap());
-    ReserveFile { uploader: user(from), to, request, name, size: 3, by: Requester::Client { may_start_direct: true } }
+pub(crate) fn reservation(to: Recipient, request: u128) -> ReserveFile {
+    ReserveFile::new(to, MessageId::from_u128(request), "cat.png".parse().unwrap(), 3)
 }
 
 pub(crate) fn content(byte: u8) -> FileContent {
@@ -27,23 +26,25 @@ pub(crate) fn to(id: &str) -> Recipient {
     Recipient::User(user(id))
 }
 
-fn with_files(send: SendMessage, files: &[FileId]) -> Command {
-    let command = Screened::SendFiles(send, files.to_vec());
-    Moderated { command, verdict: Verdict::Allow, may_start_direct: true }.into()
+fn with_files(send: Sending, files: &[FileId]) -> Command {
+    Sending { files: files.to_vec(), ..send }.into()
 }
 
 impl TestCell {
     /// Reserves a file and records its upload.
     pub(crate) fn upload(&mut self, from: &str, to: Recipient) -> FileId {
-        let reserve = reservation(from, to, self.state.applied_index().into());
-        let (conversation, file) = (reserve.conversation(), reserve.file());
-        assert_eq!(self.apply(FileCommand::Reserve(reserve)), RESERVED);
-        assert_eq!(self.apply(FileCommand::Complete { conversation, file, content: content(1) }), Reply::Done);
+        let reserve = reservation(to, self.state.applied_index().into());
+        let (conversation, file) = reserve.file(&user(from));
+        assert_eq!(self.apply(client(user(from), reserve)), RESERVED);
+        assert_eq!(
+            self.apply(Command::CompleteFile(Box::new(CompleteFile { conversation, file, content: content(1) }))),
+            Reply::Done
+        );
         file
     }
 
     fn send_files(&mut self, from: &str, to: Recipient, files: &[FileId]) -> Reply {
-        let send = SendMessage { to, ..self.message(from, from, "look") };
+        let send = Sending { to, ..self.message(from, from, "look") };
         self.apply(with_files(send, files))
     }
 
@@ -72,7 +73,7 @@ impl TestCell {
         expected.sort_unstable();
         assert_eq!(self.discarded(), expected);
         assert!(files.iter().all(|file| !self.has_file(id, *file)));
-        self.apply(FileCommand::Forget(self.state.discarded_files(None, usize::MAX)));
+        self.apply(Command::ForgetFiles(self.state.discarded_files(None, usize::MAX)));
         for (key, value) in self.dump() {
             let names = |file: &FileId| [&key, &value].iter().any(|it| it.windows(16).any(|it| it == file.to_bytes()));
             assert!(!files.iter().any(names), "{key:?}");
@@ -94,7 +95,7 @@ fn only_the_uploader_sees_a_file_until_it_is_attached() {
     assert_eq!(cell.take_effects(), [""; 0]);
     assert_eq!(sent(1), cell.send_files("alice", to("bob"), &[file]));
     assert_eq!(viewers(&cell), [true, true, false]);
-    cell.apply(Hide { by: user("bob"), conversation: id, cseq: Cseq::new(1) });
+    cell.apply(client(user("bob"), Hide::new(id, Cseq::new(1))));
     assert_eq!(viewers(&cell), [true, false, false]);
 }
 
@@ -103,7 +104,7 @@ fn a_member_sees_the_files_of_the_messages_that_history_shows() {
     let mut cell = TestCell::at_newest_level();
     let (maker, mid, users) = (user("alice"), MessageId::from_u128(1), vec![user("bob")]);
     let id = ConversationId::group(&maker, mid);
-    cell.apply(MakeGroup { creator: maker, mid, name: "town".into(), history: GroupHistory::Join, users });
+    cell.apply(client(maker, MakeGroup::new(mid, "town".into(), GroupHistory::Join, users)));
     let early = cell.share("alice", Recipient::Conversation(id));
     cell.apply(members("alice", id, MemberChange::Add, &["carol"]));
     let late = cell.share("alice", Recipient::Conversation(id));
@@ -115,24 +116,28 @@ fn a_member_sees_the_files_of_the_messages_that_history_shows() {
 #[test]
 fn a_reservation_needs_the_permission_to_send() {
     let (mut cell, id) = chat();
-    let mut reserve = |from, to, by| cell.apply(FileCommand::Reserve(ReserveFile { by, ..reservation(from, to, 1) }));
-    let restricted = Requester::Client { may_start_direct: false };
-    assert!(matches!(reserve("alice", to("bob"), restricted), Reply::Rejected(Rejection::Denied(_))));
-    assert_eq!(reserve("alice", to("bob"), Requester::Backend), RESERVED);
-    assert!(matches!(reserve("bob", Recipient::Conversation(id), restricted), Reply::Rejected(Rejection::Denied(_))));
+    let mut reserve =
+        |actor, to, must_exist| cell.apply(Change { must_exist, ..Change::new(actor, reservation(to, 1)) });
+    let (client_of, backend_for) = (|name| Actor::User(user(name)), |name| Actor::Backend(Some(user(name))));
+    assert!(matches!(reserve(client_of("alice"), to("bob"), true), Reply::Rejected(Rejection::Denied(_))));
+    assert_eq!(reserve(backend_for("alice"), to("bob"), false), RESERVED);
+    assert!(matches!(
+        reserve(client_of("bob"), Recipient::Conversation(id), true),
+        Reply::Rejected(Rejection::Denied(_))
+    ));
     assert_eq!(
-        reserve("eve", Recipient::Conversation(id), Requester::Backend),
+        reserve(backend_for("eve"), Recipient::Conversation(id), false),
         rejected(Rejection::NoSuchConversation)
     );
-    cell.apply(Block { by: user("bob"), user: user("alice"), on: true });
-    assert_eq!(cell.apply(FileCommand::Reserve(reservation("alice", to("bob"), 2))), rejected(Rejection::Blocked));
+    cell.apply(client(user("bob"), Block::new(user("alice"), true)));
+    assert_eq!(cell.apply(client(user("alice"), reservation(to("bob"), 2))), rejected(Rejection::Blocked));
 }
 
 #[test]
 fn a_repeated_reservation_names_the_same_file_until_that_is_gone() {
     let (mut cell, id) = chat();
-    let first = reservation("alice", to("bob"), 1);
-    let again = |cell: &mut TestCell, size| cell.apply(FileCommand::Reserve(ReserveFile { size, ..first.clone() }));
+    let first = reservation(to("bob"), 1);
+    let again = |cell: &mut TestCell, size| cell.apply(client(user("alice"), ReserveFile { size, ..first.clone() }));
     assert_eq!(
         [3, 3, 4].map(|size| again(&mut cell, size)),
         [RESERVED, Reply::Reserved { again: true }, rejected(Rejection::MidReuse)]
@@ -141,7 +146,7 @@ fn a_repeated_reservation_names_the_same_file_until_that_is_gone() {
     assert!(matches!(again(&mut cell, 3), Reply::Rejected(Rejection::Conflict(_))));
     cell.sweep();
     assert!(matches!(again(&mut cell, 3), Reply::Rejected(Rejection::Conflict(_))));
-    cell.expect_discarded(id, &[first.file()]);
+    cell.expect_discarded(id, &[first.file(&user("alice")).1]);
     assert_eq!(again(&mut cell, 3), RESERVED);
 }
 
@@ -149,7 +154,8 @@ fn a_repeated_reservation_names_the_same_file_until_that_is_gone() {
 fn the_first_upload_counts() {
     let (mut cell, conversation) = chat();
     let file = cell.upload("alice", to("bob"));
-    let mut complete = |file, content| cell.apply(FileCommand::Complete { conversation, file, content });
+    let mut complete =
+        |file, content| cell.apply(Command::CompleteFile(Box::new(CompleteFile { conversation, file, content })));
     assert_eq!(complete(file, FileContent { upload: 9, ..content(1) }), Reply::Done);
     assert!(matches!(complete(file, content(2)), Reply::Rejected(Rejection::Conflict(_))));
     assert_eq!(complete(FileId::named("other"), content(1)), NO_FILE);
@@ -160,8 +166,7 @@ fn the_first_upload_counts() {
 fn a_user_has_32_unattached_files_per_conversation() {
     let (mut cell, _) = chat();
     let files: Vec<_> = (0..UNATTACHED_FILES_MAX).map(|_| cell.upload("alice", to("bob"))).collect();
-    let one_more =
-        |cell: &mut TestCell, request| cell.apply(FileCommand::Reserve(reservation("alice", to("bob"), request)));
+    let one_more = |cell: &mut TestCell, request| cell.apply(client(user("alice"), reservation(to("bob"), request)));
     assert!(matches!(one_more(&mut cell, 1_000), Reply::Rejected(Rejection::LimitReached(_))));
     cell.upload("bob", to("alice"));
     cell.upload("alice", to("carol"));
@@ -176,11 +181,11 @@ fn a_user_has_32_unattached_files_per_conversation() {
 #[test]
 fn a_send_with_an_unusable_file_stores_nothing() {
     let (mut cell, id) = chat();
-    let reserved = reservation("alice", to("bob"), 1_000);
-    cell.apply(FileCommand::Reserve(reserved.clone()));
+    let reserved = reservation(to("bob"), 1_000);
+    cell.apply(client(user("alice"), reserved.clone()));
     let (attached, good) = (cell.share("alice", to("bob")), cell.upload("alice", to("bob")));
     let (bobs, elsewhere) = (cell.upload("bob", to("alice")), cell.upload("alice", to("carol")));
-    for bad in [reserved.file(), attached, bobs, elsewhere, good, FileId::named("x")] {
+    for bad in [reserved.file(&user("alice")).1, attached, bobs, elsewhere, good, FileId::named("x")] {
         assert_eq!(cell.send_files("alice", to("bob"), &[good, bad]), NO_FILE);
     }
     assert!(!cell.shows_file("bob", id, good));
@@ -194,7 +199,7 @@ fn a_repeated_send_must_have_the_same_files() {
     let send = cell.message("alice", "bob", "look");
     assert_eq!(sent(1), cell.apply(with_files(send.clone(), &[one])));
     assert_eq!(sent_again(1), cell.apply(with_files(send.clone(), &[one])));
-    for repeat in [with_files(send.clone(), &[other]), with_files(send.clone(), &[one, other]), Command::Send(send)] {
+    for repeat in [with_files(send.clone(), &[other]), with_files(send.clone(), &[one, other]), Command::from(send)] {
         assert_eq!(cell.apply(repeat), rejected(Rejection::MidReuse));
     }
 }
@@ -203,10 +208,10 @@ fn a_repeated_send_must_have_the_same_files() {
 fn the_backend_can_send_to_the_conversation_that_a_reservation_named() {
     let (mut cell, id) = chat();
     let (one, other) = (cell.upload("alice", to("bob")), cell.upload("alice", to("bob")));
-    let mut message = || SendMessage { to: Recipient::Conversation(id), ..cell.message("alice", "bob", "look") };
+    let mut message = || Sending { to: Recipient::Conversation(id), ..cell.message("alice", "bob", "look") };
     let (first, second) = (message(), message());
-    assert_eq!(sent(1), cell.apply(BackendCommand::SendFiles(first, vec![one])));
-    assert_eq!(sent(2), cell.apply(BackendCommand::SendSystemFiles(second, vec![other])));
+    assert_eq!(sent(1), cell.apply(Sending { files: vec![one], ..first }.by_backend()));
+    assert_eq!(sent(2), cell.apply(Sending { files: vec![other], ..second }.by_system()));
     assert!(cell.shows_file("bob", id, one) && cell.shows_file("bob", id, other));
 }
 
@@ -214,7 +219,7 @@ fn the_backend_can_send_to_the_conversation_that_a_reservation_named() {
 fn an_edit_keeps_the_files_and_a_deletion_discards_those_of_its_message_only() {
     let (mut cell, id) = chat();
     let (first, second) = (cell.share("alice", to("bob")), cell.share("alice", to("bob")));
-    let amend = |change| Amend { by: user("alice"), conversation: id, cseq: Cseq::new(1), change };
+    let amend = |change| client(user("alice"), Amend::new(id, Cseq::new(1), change));
     cell.apply(amend(AmendKind::Edit { mid: MessageId::from_u128(99), body: body("other") }));
     assert!(cell.has_file(id, first));
     cell.apply(amend(AmendKind::Delete));
@@ -226,7 +231,7 @@ fn an_edit_keeps_the_files_and_a_deletion_discards_those_of_its_message_only() {
 fn a_file_expires_with_its_message_by_the_readers_clock() {
     let (mut cell, id) = chat();
     let (kept, ttl) = (cell.share("alice", to("bob")), Duration::from_secs(5));
-    cell.apply(SetTimer { by: user("alice"), conversation: id, ttl: Some(5_000.try_into().unwrap()) });
+    cell.apply(client(user("alice"), SetTimer::new(id, Some(5_000.try_into().unwrap()))));
     let file = cell.share("alice", to("bob"));
     assert_eq!(cell.state.file(id, file, START.plus(ttl)).unwrap(), Err(Rejection::NoSuchFile));
     assert!(cell.has_file(id, file));
@@ -275,7 +280,7 @@ fn an_erasure_finds_unattached_files_in_conversations_without_messages() {
     assert_eq!(found.len(), 2);
     for (conversation, files) in [(id, vec![attached, unattached]), (direct("alice", "carol"), vec![unknown])] {
         assert!(found.contains(&conversation));
-        cell.apply(EraseConversation { user: user("alice"), conversation, after: Cseq::ZERO });
+        cell.apply(EraseConversation::new(user("alice"), conversation, Cseq::ZERO));
         cell.expect_discarded(conversation, &files);
     }
     assert_eq!(cell.state.undelivered(&user("alice"), key(0)).unwrap(), Ok((Vec::new(), None)));
@@ -288,7 +293,7 @@ fn deleting_a_group_removes_more_files_than_one_step_discards() {
     let id = cell.group_of(3);
     let mut files: Vec<_> = (0..300).map(|_| cell.share("alice", Recipient::Conversation(id))).collect();
     files.push(cell.upload("u1", Recipient::Conversation(id)));
-    cell.apply(BackendCommand::DeleteGroup { conversation: id, mid: MessageId::from_u128(1) });
+    cell.apply(backend(DeleteGroup::new(id, MessageId::from_u128(1))));
     assert!(files.iter().all(|file| !cell.has_file(id, *file)));
     assert!(cell.discarded().len() < files.len());
     cell.apply(BroadcastHead { conversation: id });
@@ -300,7 +305,7 @@ fn an_import_binds_all_of_its_files_or_none() {
     let (mut cell, id) = chat();
     let (one, other) = (cell.upload("alice", to("bob")), cell.upload("alice", to("bob")));
     let import =
-        |lists: [&[FileId]; 3]| FileCommand::Import(batch("alice", "bob", 0..3), lists.map(<[_]>::to_vec).into());
+        |lists: [&[FileId]; 3]| Import { files: lists.map(<[_]>::to_vec).into(), ..batch("alice", "bob", 0..3) };
     assert_eq!(cell.apply(import([&[one], &[], &[one]])), NO_FILE);
     assert_eq!(cell.apply(import([&[one], &[], &[other]])), appended(3));
     let head = Cseq::new(3);

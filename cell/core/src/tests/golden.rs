@@ -16,7 +16,7 @@ use crate::store::key::hex;
 use crate::store::sizes::SizesRow;
 use crate::store::{Entity, RowKey};
 use crate::stored::*;
-use crate::tests::test_cell::{START, body, direct, members, position, user};
+use crate::tests::test_cell::{START, body, direct, position, user};
 use crate::transfer::{CopyProgress, Leftover, Outgoing, RangeDigest, Transfers};
 use crate::{Batch, Command, HiddenMessages};
 
@@ -35,7 +35,7 @@ impl Lines {
         let name = format!("{command:?}");
         assert_eq!(command.level(), level, "{name}");
         let batch = Batch { stamp: START, commands: vec![command] };
-        let bytes = batch.encode();
+        let bytes = batch.encode(Level::OLDEST);
         assert_eq!(Batch::decode(&bytes).unwrap(), batch);
         self.line(&format!("record {}", name.split('(').next().unwrap()), &bytes);
     }
@@ -53,6 +53,22 @@ impl Lines {
         assert_eq!(codec::decode::<R>(key, &value).unwrap(), row);
         self.line(&format!("{} row", R::NAME), &value);
     }
+}
+
+/// The command of a line that holds a log entry.
+pub(super) fn stored_command(line: &str) -> Option<Command> {
+    let entry = line.rsplit(' ').next().filter(|last| last.starts_with("0180d8c1a28c3401"))?;
+    let bytes: Vec<_> =
+        (0..entry.len()).step_by(2).map(|at| u8::from_str_radix(&entry[at..at + 2], 16).unwrap()).collect();
+    Batch::decode(&bytes).unwrap().commands.pop()
+}
+
+/// Leaves out the lines of frozen commands, which `golden_commands.rs` checks.
+pub(super) fn assert_golden(lines: &[String], golden: &str) {
+    let is_frozen = |line: &&str| {
+        matches!(stored_command(line), Some(Command::Change(_) | Command::CompleteFile(_) | Command::ForgetFiles(_)))
+    };
+    assert!(golden.lines().filter(|line| !is_frozen(line)).eq(lines), "stored formats changed:\n{}", lines.join("\n"));
 }
 
 #[test]
@@ -73,13 +89,12 @@ fn stored_formats_match_their_golden_vectors() {
     lines.row(LongBodyKey { user: user("bob").key(), useq: Useq::new(300) }, LongBody(body("long")));
     second_level(&mut lines);
     third_level(&mut lines);
-    let expected: Vec<&str> = GOLDEN.lines().collect();
-    assert_eq!(lines.0, expected, "stored formats changed:\n{}", lines.0.join("\n"));
+    assert_golden(&lines.0, GOLDEN);
 }
 
 #[test]
 fn a_record_of_a_newer_format_or_with_a_tail_is_refused() {
-    let mut bytes = Batch { stamp: START, commands: Vec::new() }.encode().to_vec();
+    let mut bytes = Batch { stamp: START, commands: Vec::new() }.encode(Level::NEWEST).to_vec();
     bytes.push(0);
     assert!(matches!(Batch::decode(&bytes), Err(crate::Error::Unknown(_))));
     bytes[0] = 2;
@@ -89,10 +104,10 @@ fn a_record_of_a_newer_format_or_with_a_tail_is_refused() {
 
 fn second_level(lines: &mut Lines) {
     let (by, conv, cseq) = (user("alice"), direct("alice", "bob"), Cseq::new(5));
-    let (mid, name) = (MessageId::from_u128(7), "trip".to_owned());
+    let name = "trip".to_owned();
     let notices = [
         Notice::Pin { conv, cseq, on: true, by: Some(by.clone()) },
-        Notice::Rename { conv, name: name.clone(), by: Some(by.clone()), ts: START },
+        Notice::Rename { conv, name, by: Some(by.clone()), ts: START },
         Notice::Clear { conv, upto: cseq },
     ];
     let mut hidden = HiddenMessages::default();
@@ -100,9 +115,6 @@ fn second_level(lines: &mut Lines) {
     let kind = DeliveryKind::Settings(SettingsUpdate { changed: START, with: user("bob"), blocks: false, hidden });
     let record = DeliveryRecord { conversation: conv, lineage: Lineage::FIRST, to: by.clone(), kind };
     for command in [
-        Pin { by: by.clone(), conversation: conv, cseq, on: true }.into(),
-        Rename { by: by.clone(), conversation: conv, mid, name }.into(),
-        Clear { by: by.clone(), conversation: conv, upto: cseq }.into(),
         ApplyDeliveries { contents: notices.clone().map(MailboxKind::Notice).into(), records: Vec::new() }.into(),
         ApplyDeliveries { contents: Vec::new(), records: vec![record] }.into(),
     ] {
@@ -119,22 +131,11 @@ fn second_level(lines: &mut Lines) {
 }
 
 fn third_level(lines: &mut Lines) {
-    let (alice, users, mid) = (user("alice"), vec![user("bob"), user("carl")], MessageId::from_u128(1));
-    let make = MakeGroup {
-        creator: alice.clone(),
-        mid,
-        name: "trip".to_owned(),
-        history: GroupHistory::All,
-        users: users.clone(),
-    };
-    let add = members("alice", ConversationId::group(&alice, mid), MemberChange::Add, &["bob", "carl"]);
+    let (alice, users) = (user("alice"), vec![user("bob"), user("carl")]);
     let backlog_max = 500_000.try_into().unwrap();
-    for command in [
-        Command::FindBlockers(FindBlockers { user: alice.clone(), among: users }),
-        Command::MakeGroupWithout(make, vec![user("bob")]),
-        Command::AddWithout(add, vec![user("bob")]),
-        Command::LimitBacklog(backlog_max),
-    ] {
+    for command in
+        [Command::FindBlockers(FindBlockers { user: alice.clone(), among: users }), Command::LimitBacklog(backlog_max)]
+    {
         lines.command(command, Level::EXACT_COUNTS);
     }
     let mut member = Member::erased(&alice, ErasedUpto { incarnation: 0, eseq: Eseq::new(2), cseq: Cseq::new(2) });
@@ -274,7 +275,7 @@ fn rows_of_many_cells(lines: &mut Lines) {
     group.remember(MessageId::from_u128(8), RequestRecord::Accepted(Timestamp::from_millis(9)));
     lines.row(GroupKey(conversation), group);
     let (change, role) = (MemberChange::Role, Some(MemberRole::Admin));
-    let change = Change { user: bob, change, role, by: alice.clone(), ts: START };
+    let change = MemberEvent { user: bob, change, role, by: alice.clone(), ts: START };
     lines.row(ChangeKey { conversation, eseq: Eseq::new(300) }, change);
     lines.row(GroupViewKey { user: alice.key(), conversation }, GroupView::new("trip".to_owned(), 300));
     let outgoing = Outgoing {
@@ -335,19 +336,11 @@ fn withdrawals(lines: &mut Lines) {
     let kind = DeliveryKind::Withdrawn { messages: vec![Cseq::new(4)], upto };
     let records = vec![DeliveryRecord { conversation, lineage: Lineage::FIRST, to: user("bob"), kind }];
     let batch = Batch { stamp: START, commands: vec![ApplyDeliveries { contents: Vec::new(), records }.into()] };
-    lines.line("record ApplyDeliveries", &batch.encode());
+    lines.line("record ApplyDeliveries", &batch.encode(Level::OLDEST));
 }
 
 fn commands() -> Vec<Command> {
     let replica: ReplicaName = "c0-1".parse().unwrap();
-    let send = SendMessage {
-        sender: user("alice"),
-        to: Recipient::User(user("bob")),
-        mid: MessageId::from_u128(7),
-        body: body("1"),
-        after: Some(MessageId::from_u128(6)),
-        re: None,
-    };
     let (attempt, epoch, c1) = (Attempt::new(300), Epoch::new(1), "c1".parse::<CellName>().unwrap());
     let (digest, progress) = (RangeDigest { rows: 1, sum: 2 }, CopyProgress { next: 1, ..CopyProgress::default() });
     let rows = vec![(Bytes::from_static(&[1]), Some(Bytes::from_static(&[2]))), (Bytes::from_static(&[3]), None)];
@@ -360,12 +353,8 @@ fn commands() -> Vec<Command> {
     let update = SettingsUpdate { changed: START, with: user("bob"), blocks: true, hidden: HiddenMessages::default() };
     let kind = DeliveryKind::Settings(update);
     let update = DeliveryRecord { conversation, lineage: Lineage::FIRST, to: user("alice"), kind };
-    let upto = ErasedUpto { incarnation: 1, eseq: Eseq::new(300), cseq: Cseq::new(299) };
     vec![
         crate::tests::test_cell::bootstrap_command(vec![(KeyRange::ALL, Epoch::new(1))]),
-        Command::Send(send.clone()),
-        Command::Send(SendMessage { to: Recipient::Conversation(direct("alice", "bob")), after: None, ..send }),
-        MarkRead { reader: user("bob"), conversation: direct("alice", "bob"), upto: Cseq::new(300) }.into(),
         Acknowledge { devices: vec![ack] }.into(),
         Sweep { from: vec![1, 2], entities_max: 300 }.into(),
         Command::ChangeSetting(Setting::DedupeKeepEntries(300)),
@@ -401,27 +390,7 @@ fn commands() -> Vec<Command> {
         Command::Decommission,
         ApplyDeliveries { contents: vec![content.clone()], records: vec![record] }.into(),
         AckDeliveries { acked: vec![(crate::BacklogKey([1, 2].into()), 300)] }.into(),
-        MakeGroup {
-            creator: user("alice"),
-            mid: MessageId::from_u128(7),
-            name: "trip".to_owned(),
-            history: GroupHistory::Join,
-            users: vec![user("bob")],
-        }
-        .into(),
-        ChangeMembers {
-            by: user("alice"),
-            conversation,
-            mid: Some(MessageId::from_u128(7)),
-            change: MemberChange::Add,
-            users: vec![user("bob")],
-            part: 1,
-            role: None,
-        }
-        .into(),
         BroadcastHead { conversation }.into(),
-        Amend { by: user("alice"), conversation, cseq: Cseq::new(5), change: AmendKind::Delete }.into(),
-        RegisterPush { user: user("bob"), device: "phone".parse().unwrap(), registration: Some(registration()) }.into(),
         SettlePushes {
             pushes: vec![SettledPush {
                 user: user("bob"),
@@ -432,18 +401,8 @@ fn commands() -> Vec<Command> {
             }],
         }
         .into(),
-        ReplayPushes { user: user("bob") }.into(),
-        Block { by: user("alice"), user: user("bob"), on: true }.into(),
-        Hide { by: user("alice"), conversation, cseq: Cseq::new(5) }.into(),
-        Arrange { user: user("alice"), conversation, mute_until: Some(START), archived: None }.into(),
         ApplyDeliveries { contents: Vec::new(), records: vec![update] }.into(),
-        RevokeTokens { user: user("alice"), device: Some("phone".parse().unwrap()), skew_millis: 5_000 }.into(),
-        EraseConversation { user: user("alice"), conversation, after: Cseq::new(300) }.into(),
-        ForgetConversation { user: user("alice"), conversation, upto }.into(),
-        EraseUser { user: user("alice") }.into(),
-        SetTimer { by: user("alice"), conversation, ttl: Ttl::try_from(60_000).ok() }.into(),
         Command::RemoveExpired,
-        ShowPresence { user: user("alice"), to: Audience::Nobody }.into(),
     ]
 }
 

@@ -22,8 +22,8 @@ fn record(command: Command) -> String {
     let name = format!("{command:?}");
     assert_eq!(command.level(), Level::ERAS, "{name}");
     let batch = Batch { stamp: START, commands: vec![command] };
-    assert_eq!(Batch::decode(&batch.encode()).unwrap(), batch);
-    format!("record {}: {}", name.split('(').next().unwrap(), hex(&batch.encode()))
+    assert_eq!(Batch::decode(&batch.encode(cell_types::Level::OLDEST)).unwrap(), batch);
+    format!("record {}: {}", name.split('(').next().unwrap(), hex(&batch.encode(cell_types::Level::OLDEST)))
 }
 
 fn row<R: Row + PartialEq + Debug>(key: &[u8], row: &R) -> String {

@@ -5,11 +5,10 @@ use std::time::Duration;
 
 use cell_types::*;
 
+use crate::Reply;
 use crate::record::*;
-use crate::store::key::hex;
 use crate::stored::{Lineage, MailboxKind};
 use crate::tests::test_cell::*;
-use crate::{Batch, Command, Reply};
 
 /// The messages with these indexes, of a history that began ten days before the test.
 pub(crate) fn imported_into(conversation: ConversationId, from: &str, indexes: Range<u64>) -> Import {
@@ -20,7 +19,7 @@ pub(crate) fn imported_into(conversation: ConversationId, from: &str, indexes: R
         re: None,
         reactions: Vec::new(),
     };
-    Import { conversation, users: None, after: Cseq::new(indexes.start), messages: indexes.map(message).collect() }
+    Import::new(conversation, None, Cseq::new(indexes.start), indexes.map(message).collect())
 }
 
 /// The same for a direct conversation.
@@ -43,11 +42,9 @@ fn the_commands_of_imports_match_their_golden_vectors() {
     let kind = DeliveryKind::events(introduction, Eseq::new(1), vec![(eseq, 0)], None, imported);
     let records = vec![DeliveryRecord { conversation, lineage: Lineage::FIRST, to: user("bob"), kind }];
     let deliveries = ApplyDeliveries { contents: vec![MailboxKind::Head { conversation, cseq, eseq }], records };
-    let lines = [Command::Import(import), Command::ApplyDeliveries(deliveries)].map(|command| {
-        assert_eq!(command.level(), Level::SERVER_API);
-        let batch = Batch { stamp: START, commands: vec![command] };
-        assert_eq!(Batch::decode(&batch.encode()).unwrap(), batch);
-        hex(&batch.encode())
-    });
-    assert!(include_str!("golden_import.txt").lines().eq(&lines), "stored formats changed:\n{}", lines.join("\n"));
+    let mut lines = super::golden::Lines::default();
+    lines.command(deliveries.into(), Level::SERVER_API);
+    let golden: Vec<_> = include_str!("golden_import.txt").lines().collect();
+    assert_eq!(super::golden::stored_command(golden[0]), Some(import.into()));
+    assert!(lines.0[0].ends_with(golden[1]), "stored formats changed:\n{}", lines.0[0]);
 }

@@ -6,7 +6,7 @@ use cell_types::{ConversationId, Cseq, Eseq, MemberChange};
 use redb::Database;
 
 use super::test_cell::*;
-use crate::record::{Amend, AmendKind, BroadcastHead};
+use crate::record::*;
 use crate::{Reply, State};
 
 fn broadcast_to_all(cell: &mut TestCell, conversation: ConversationId) {
@@ -28,7 +28,7 @@ fn bytes_read(mut cell: TestCell, size: usize) -> usize {
 
     assert!(matches!(cell.send_to_group(group, "alice", "hello"), Reply::Sent { .. }));
     broadcast_to_all(&mut cell, group);
-    let delete = Amend { by: user("alice"), conversation: group, cseq: Cseq::new(1), change: AmendKind::Delete };
+    let delete = client(user("alice"), Amend::new(group, Cseq::new(1), AmendKind::Delete));
     assert_eq!(cell.apply(delete), Reply::Amended { revision: 1 });
     assert_eq!(cell.apply(members("alice", group, MemberChange::Add, &["newcomer"])), Reply::Done);
     broadcast_to_all(&mut cell, group);

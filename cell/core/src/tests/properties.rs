@@ -64,17 +64,18 @@ fn log(steps: &[Step]) -> Vec<(LogPosition, Batch)> {
         let mut commands = Vec::new();
         for step in steps {
             commands.push(match step {
-                Step::Send { from, to, mid, after, text } => Command::Send(SendMessage {
+                Step::Send { from, to, mid, after, text } => Command::from(Sending {
                     sender: user(USERS[*from]),
                     to: Recipient::User(user(USERS[*to])),
                     mid: cell_types::MessageId::from_u128(*mid),
                     body: body(&format!("body {text}")),
                     after: after.map(cell_types::MessageId::from_u128),
                     re: None,
+                    files: Vec::new(),
                 }),
                 Step::Read { reader, with, upto } => {
                     let conversation = direct(USERS[*reader], USERS[*with]);
-                    MarkRead { reader: user(USERS[*reader]), conversation, upto: Cseq::new(*upto) }.into()
+                    client(user(USERS[*reader]), MarkRead::new(conversation, Cseq::new(*upto))).into()
                 }
                 Step::Ack { user: id, device, upto } => {
                     let device = format!("d{device}").parse().unwrap();
@@ -88,7 +89,7 @@ fn log(steps: &[Step]) -> Vec<(LogPosition, Batch)> {
                 }
                 Step::Timer { by, with, days } => {
                     let ttl = Ttl::try_from(days * u64::try_from(DAY.as_millis()).unwrap()).ok();
-                    SetTimer { by: user(USERS[*by]), conversation: direct(USERS[*by], USERS[*with]), ttl }.into()
+                    client(user(USERS[*by]), SetTimer::new(direct(USERS[*by], USERS[*with]), ttl)).into()
                 }
                 Step::RemoveExpired => Command::RemoveExpired,
             });
@@ -101,7 +102,7 @@ fn log(steps: &[Step]) -> Vec<(LogPosition, Batch)> {
 fn apply(state: &mut State, log: &[(LogPosition, Batch)]) -> (Vec<Reply>, Vec<crate::Effect>) {
     let (mut replies, mut effects) = (Vec::new(), Vec::new());
     for (at, batch) in log {
-        let batch = Batch::decode(&batch.encode()).unwrap();
+        let batch = Batch::decode(&batch.encode(cell_types::Level::OLDEST)).unwrap();
         replies.extend(state.apply(*at, &batch, &mut effects).unwrap());
     }
     (replies, effects)
@@ -135,7 +136,9 @@ proptest! {
         let commands: Vec<_> = log.iter().flat_map(|(_, batch)| &batch.commands).collect();
         let mut stored: BTreeMap<_, Vec<(u128, u64)>> = BTreeMap::new();
         for (command, reply) in commands.iter().zip(&replies) {
-            if let (Command::Send(send), Reply::Sent { conversation, cseq, again: false, .. }) = (command, reply) {
+            if let (Command::Change(change), Reply::Sent { conversation, cseq, again: false, .. }) = (command, reply)
+                && let Action::Send(send) = &change.action
+            {
                 stored.entry(*conversation).or_default().push((send.mid.as_u128(), cseq.get()));
             }
         }

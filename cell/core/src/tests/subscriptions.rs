@@ -86,7 +86,7 @@ fn other_types_start_no_backlog_and_are_skipped() {
     cell.subscribe(vec![Subscribed { types: EventTypes::of(&[EventType::PinChanged]), ..subscribed("pins") }]);
     cell.send("alice", "bob", "hello");
     assert_eq!(cell.backlog("pins"), []);
-    cell.apply(Pin { by: user("bob"), conversation, cseq: Cseq::new(1), on: true });
+    cell.apply(client(user("bob"), Pin::new(conversation, Cseq::new(1), true)));
     cell.send("alice", "bob", "again");
     let run = cell.next_events("pins", conversation, 9).unwrap();
     assert_eq!(listed(&run), ["2 pin.changed"]);
@@ -115,7 +115,7 @@ fn what_retention_removes_becomes_one_trimmed_event() {
     cell.wait(DAY * 1_900);
     cell.sweep();
     cell.send("alice", "bob", "new");
-    cell.apply(Amend { by: user("alice"), conversation: id, cseq: Cseq::new(81), change: AmendKind::Delete });
+    cell.apply(client(user("alice"), Amend::new(id, Cseq::new(81), AmendKind::Delete)));
     let run = cell.next_events("crm", id, 9).unwrap();
     assert_eq!(listed(&run), ["80 conversation.trimmed", "81 message.created", "82 message.updated"]);
     let replayed = cell.state.replay_events(id, Eseq::ZERO, &mut BatchLimits::new(9, 1 << 20)).unwrap();
@@ -209,7 +209,7 @@ fn stored_formats_match_their_golden_vectors() {
     let record = |command| {
         let batch = crate::Batch { stamp: START, commands: vec![Command::Subscription(command)] };
         assert_eq!(batch.commands[0].level(), Level::SERVER_API);
-        format!("record: {}", hex(&batch.encode()))
+        format!("record: {}", hex(&batch.encode(cell_types::Level::OLDEST)))
     };
     let mut lines = Vec::from(commands.map(record));
     lines.push(format!("types: {}", EventType::ALL.iter().take(11).map(|of| of.name()).collect::<Vec<_>>().join(" ")));

@@ -9,6 +9,7 @@ use cell_types::*;
 use redb::backends::InMemoryBackend;
 use redb::{Database, StorageBackend};
 
+pub(crate) use super::changes::*;
 use super::describe::{describe, describe_message};
 use crate::record::*;
 use crate::stored::*;
@@ -136,31 +137,32 @@ impl TestCell {
     }
 
     /// A message with a fresh id, not sent yet.
-    pub(crate) fn message(&mut self, from: &str, to: &str, text: &str) -> SendMessage {
+    pub(crate) fn message(&mut self, from: &str, to: &str, text: &str) -> Sending {
         self.mids += 1;
-        SendMessage {
+        Sending {
             sender: user(from),
             to: Recipient::User(user(to)),
             mid: MessageId::from_u128(self.mids),
             body: body(text),
             after: None,
             re: None,
+            files: Vec::new(),
         }
     }
 
     pub(crate) fn send(&mut self, from: &str, to: &str, text: &str) -> Reply {
         let send = self.message(from, to, text);
-        self.apply(Command::Send(send))
+        self.apply(Command::from(send))
     }
 
     /// Sends a message to a group.
     pub(crate) fn send_to_group(&mut self, id: ConversationId, from: &str, text: &str) -> Reply {
-        let send = SendMessage { to: Recipient::Conversation(id), ..self.message(from, from, text) };
-        self.apply(Command::Send(send))
+        let send = Sending { to: Recipient::Conversation(id), ..self.message(from, from, text) };
+        self.apply(Command::from(send))
     }
 
     pub(crate) fn send_many(&mut self, from: &str, to: &str, count: u64) {
-        let commands = (0..count).map(|n| Command::Send(self.message(from, to, &n.to_string()))).collect();
+        let commands = (0..count).map(|n| Command::from(self.message(from, to, &n.to_string()))).collect();
         self.try_apply(commands).unwrap();
     }
 
@@ -168,15 +170,14 @@ impl TestCell {
     pub(crate) fn group_of(&mut self, members: usize) -> ConversationId {
         let users = (1..members).map(|n| user(&format!("u{n}"))).collect();
         let (maker, mid) = (user("alice"), MessageId::from_u128(1));
-        match self.apply(MakeGroup { creator: maker, mid, name: "town".to_owned(), history: GroupHistory::All, users })
-        {
+        match self.apply(client(maker, MakeGroup::new(mid, "town".to_owned(), GroupHistory::All, users))) {
             Reply::Created { conversation } => conversation,
             other => panic!("{other:?}"),
         }
     }
 
     pub(crate) fn read(&mut self, reader: &str, with: &str, upto: u64) -> Reply {
-        self.apply(MarkRead { reader: user(reader), conversation: direct(reader, with), upto: Cseq::new(upto) })
+        self.apply(client(user(reader), MarkRead::new(direct(reader, with), Cseq::new(upto))))
     }
 
     pub(crate) fn ack(&mut self, id: &str, device: &str, useq: u64) -> Reply {
@@ -366,13 +367,6 @@ pub(crate) fn sent_again(cseq: u64) -> impl PartialEq<Reply> + std::fmt::Debug {
     ExpectedSent { cseq, again: true }
 }
 
-/// A membership change. A change of roles makes the users admins.
-pub(crate) fn members(by: &str, conversation: ConversationId, change: MemberChange, of: &[&str]) -> ChangeMembers {
-    let role = (change == MemberChange::Role).then_some(MemberRole::Admin);
-    let users = of.iter().map(|name| user(name)).collect();
-    ChangeMembers { by: user(by), conversation, mid: None, change, users, part: 0, role }
-}
-
 pub(crate) fn rejected(rejection: Rejection) -> Reply {
     Reply::Rejected(rejection)
 }
@@ -399,9 +393,7 @@ macro_rules! into_command {
     )*};
 }
 into_command!(
-    Import,
     Bootstrap,
-    MarkRead,
     Acknowledge,
     Sweep,
     Activate,
@@ -423,25 +415,8 @@ into_command!(
     RefuseRange,
     ApplyDeliveries,
     AckDeliveries,
-    MakeGroup,
-    ChangeMembers,
     BroadcastHead,
-    Amend,
-    RegisterPush,
-    SettlePushes,
-    ReplayPushes,
-    Block,
-    Hide,
-    Arrange,
-    RevokeTokens,
-    EraseConversation,
-    ForgetConversation,
-    EraseUser,
-    SetTimer,
-    ShowPresence,
-    Pin,
-    Rename,
-    Clear
+    SettlePushes
 );
 
 /// The state that results from sending a snapshot in chunks of this size.

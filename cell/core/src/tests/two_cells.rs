@@ -221,7 +221,7 @@ fn the_backlog_is_indexed_although_a_move_begins_and_ends_in_the_same_entry() {
     let start = StartMove { range: home.state.ranges()[0].0, to: "c9".parse().unwrap() };
     let attempt = Attempt::new(home.log.last().unwrap().0.index + 1);
     let end = AbortMove { attempt, is_refused: false };
-    home.try_apply(vec![Command::Send(first), start.into(), Command::Send(second), end.into()]).unwrap();
+    home.try_apply(vec![Command::from(first), start.into(), Command::from(second), end.into()]).unwrap();
     assert_eq!(home.state.backlog_len(), 1);
     two.deliver(0);
 }
@@ -234,7 +234,7 @@ fn receipts_reach_the_other_cell() {
     two.home(user("bob").placement()).ack("bob", "phone", 2);
     two.deliver(0);
     let conversation = direct("alice", "bob");
-    let read = MarkRead { reader: user("bob"), conversation, upto: Cseq::new(1) };
+    let read = client(user("bob"), MarkRead::new(conversation, Cseq::new(1)));
     two.home(conversation.home()).apply(read);
     two.deliver(1);
     let alice = two.home(user("alice").placement()).mailbox("alice");
@@ -247,7 +247,7 @@ fn receipts_reach_the_other_cell() {
 fn a_range_moves_completely_under_traffic() {
     let mut two = TwoCells::new();
     let first = two.home(direct("alice", "bob").home()).message("alice", "bob", "before");
-    two.home(direct("alice", "bob").home()).apply(Command::Send(first.clone()));
+    two.home(direct("alice", "bob").home()).apply(Command::from(first.clone()));
     for n in 0..40 {
         two.send("carol", "alice", &n.to_string());
     }
@@ -261,7 +261,7 @@ fn a_range_moves_completely_under_traffic() {
     two.deliver(0);
     let home = &mut two.cells[1];
     assert_eq!(home.ranges(), [halves()[0].clone() + " 2", halves()[1].clone() + " 1"]);
-    assert_eq!(sent_again(1), home.apply(Command::Send(first)), "a repeat is known in the new home");
+    assert_eq!(sent_again(1), home.apply(Command::from(first)), "a repeat is known in the new home");
     let before = home.mailbox("alice").len() as u64;
     home.send("carol", "alice", "after");
     assert_eq!(home.mailbox("alice").last().unwrap(), &format!("{}: message 42 after", before + 1));
@@ -379,7 +379,7 @@ fn a_group_over_two_cells_has_one_order_for_all_members() {
     let mut two = TwoCells::new();
     let (maker, mid) = (user("alice"), MessageId::from_u128(1));
     let users = ["bob", "carol", "dave"].map(user).to_vec();
-    let make = MakeGroup { creator: maker, mid, name: "trip".to_owned(), history: GroupHistory::Join, users };
+    let make = client(maker, MakeGroup::new(mid, "trip".to_owned(), GroupHistory::Join, users));
     let id = ConversationId::group(&user("alice"), MessageId::from_u128(1));
     assert_eq!(two.home(id.home()).apply(make), Reply::Created { conversation: id });
     for (n, from) in ["alice", "bob", "carol", "dave"].iter().enumerate() {
@@ -405,7 +405,7 @@ fn a_removed_member_gets_the_removal_and_no_later_event() {
         let removed = ["bob", "carol", "dave"];
         let others = (0..others).map(|number| user(&format!("m{number}")));
         let users: Vec<_> = removed.map(user).into_iter().chain(others).collect();
-        let make = MakeGroup { creator: maker, mid, name: "trip".to_owned(), history: GroupHistory::Join, users };
+        let make = client(maker, MakeGroup::new(mid, "trip".to_owned(), GroupHistory::Join, users));
         let id = ConversationId::group(&user("alice"), MessageId::from_u128(1));
         assert_eq!(two.home(id.home()).apply(make), Reply::Created { conversation: id });
         two.deliver(0);
@@ -426,7 +426,7 @@ fn a_change_in_a_large_group_reaches_the_affected_member_in_any_cell() {
     let (maker, mid) = (user("alice"), MessageId::from_u128(1));
     let others = (0..300).map(|number| user(&format!("m{number}")));
     let users: Vec<_> = ["bob", "carol", "dave"].map(user).into_iter().chain(others).collect();
-    let make = MakeGroup { creator: maker, mid, name: "trip".to_owned(), history: GroupHistory::Join, users };
+    let make = client(maker, MakeGroup::new(mid, "trip".to_owned(), GroupHistory::Join, users));
     let id = ConversationId::group(&user("alice"), MessageId::from_u128(1));
     assert_eq!(two.home(id.home()).apply(make), Reply::Created { conversation: id });
     two.deliver(0);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use cell_types::{ConversationId, Cseq, Timestamp, Ttl};
 
 use super::test_cell::*;
-use crate::record::{Amend, AmendKind, Arrange, Clear, Hide, SetTimer};
+use crate::record::*;
 
 /// The total, and each conversation's count, most recently active first.
 fn unread(cell: &TestCell, of: &str) -> (u64, Vec<u64>) {
@@ -14,7 +14,7 @@ fn unread(cell: &TestCell, of: &str) -> (u64, Vec<u64>) {
 }
 
 fn delete(cell: &mut TestCell, conversation: ConversationId, cseq: u64) {
-    cell.apply(Amend { by: user("alice"), conversation, cseq: Cseq::new(cseq), change: AmendKind::Delete });
+    cell.apply(client(user("alice"), Amend::new(conversation, Cseq::new(cseq), AmendKind::Delete)));
 }
 
 #[test]
@@ -23,10 +23,10 @@ fn deleted_hidden_and_cleared_messages_are_each_subtracted_once() {
     cell.send_many("alice", "bob", 100);
     (1..=100).step_by(2).for_each(|cseq| delete(&mut cell, conversation, cseq));
     for cseq in [99, 100] {
-        cell.apply(Hide { by: user("bob"), conversation, cseq: Cseq::new(cseq) });
+        cell.apply(client(user("bob"), Hide::new(conversation, Cseq::new(cseq))));
     }
     assert_eq!(unread(&cell, "bob"), (49, vec![49]));
-    cell.apply(Clear { by: user("bob"), conversation, upto: Cseq::new(10) });
+    cell.apply(client(user("bob"), Clear::new(conversation, Cseq::new(10))));
     cell.replace_by_snapshot();
     assert_eq!(unread(&cell, "bob"), (44, vec![44]));
     cell.read("bob", "alice", 90);
@@ -37,7 +37,7 @@ fn deleted_hidden_and_cleared_messages_are_each_subtracted_once() {
 fn a_message_stops_counting_when_it_expires() {
     let (mut cell, conversation) = (TestCell::at_newest_level(), direct("alice", "bob"));
     cell.send("alice", "bob", "stays");
-    cell.apply(SetTimer { by: user("alice"), conversation, ttl: Ttl::try_from(60_000).ok() });
+    cell.apply(client(user("alice"), SetTimer::new(conversation, Ttl::try_from(60_000).ok())));
     cell.send_many("alice", "bob", 40);
     cell.wait(Duration::from_secs(30));
     cell.send("alice", "bob", "later");
@@ -53,7 +53,7 @@ fn the_total_covers_every_conversation_that_is_not_muted() {
     (0..300).for_each(|number| _ = cell.send(&format!("u{number}"), "bob", "hello"));
     cell.send_many("alice", "bob", 5);
     let mute_until = Some(Timestamp::MAX);
-    cell.apply(Arrange { user: user("bob"), conversation: direct("alice", "bob"), mute_until, archived: None });
+    cell.apply(client(user("bob"), Arrange { mute_until, ..Arrange::new(direct("alice", "bob")) }));
     let (total, each) = unread(&cell, "bob");
     assert_eq!((total, each[0]), (300, 5));
 }

@@ -24,10 +24,11 @@ impl Running {
 
     /// Every command enters the log through here.
     pub(crate) fn submit(&self, command: Command, reply: impl FnOnce(Result<Reply, Unavailable>) + Send + 'static) {
-        let needed = command.level();
+        let level = self.level();
+        let needed = if level == Level::NEWEST { level } else { command.level() };
         if self.is_closed.load(Ordering::Relaxed) {
             reply(Err(Unavailable::NotLeader { leader: None }));
-        } else if needed == Level::INITIAL || needed <= self.level() {
+        } else if needed <= level {
             self.proposals.submit(command, reply);
         } else if self.is_leader() {
             reply(Ok(Reply::Rejected(Rejection::NeedsLevel(needed))));

@@ -111,7 +111,7 @@ impl Running {
             is_over,
         });
         let (stamping, seams) = (running.clone(), inner.seams.clone());
-        let stamp = move || stamping.stamp(seams.clock.now());
+        let stamp = move || Some((stamping.stamp(seams.clock.now())?, stamping.level()));
         tasks.spawn(propose::run(waiting, running.raft.clone(), running.machine.clone(), stamp));
         tasks.spawn(read::run(readers, running.raft.clone(), inner.options.election.1));
         tasks.spawn(crate::machine::run_checkpoints(

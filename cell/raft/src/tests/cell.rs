@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use cell_core::record::{Recipient, SendMessage};
+use cell_core::record::{Actor, Change, Recipient, SendMessage};
 use cell_core::{Command, Effect, Reply};
 use cell_types::{
     Body, CellName, Claim, ClusterId, Epoch, Incarnation, KeyRange, Level, MessageId, ReplicaName, Timestamp, VolumeId,
@@ -89,14 +89,13 @@ pub(crate) fn message(number: u128) -> Command {
 }
 
 pub(crate) fn sized_message(number: u128, len: usize) -> Command {
-    Command::Send(SendMessage {
-        sender: "alice".parse().unwrap(),
-        to: Recipient::User(format!("bob{}", number % 50).parse().unwrap()),
-        mid: MessageId::from_u128(number),
-        body: Body::from_checked(format!("\"{}\"", "x".repeat(len)).into()),
-        after: None,
-        re: None,
-    })
+    message_with(number, &"x".repeat(len))
+}
+
+pub(crate) fn message_with(number: u128, text: &str) -> Command {
+    let (to, body) = (format!("bob{}", number % 50).parse().unwrap(), Body::from_checked(format!("\"{text}\"").into()));
+    let send = SendMessage::new(Recipient::User(to), MessageId::from_u128(number), body);
+    Change::new(Actor::User("alice".parse().unwrap()), send).into()
 }
 
 impl Fixture {

@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use cell_core::record::{Amend, AmendKind, SendMessage};
+use cell_core::record::{Actor, Amend, AmendKind, Change};
 use cell_core::{Command, Reply, State};
-use cell_types::Body;
 use cell_types::compaction::{Compaction, Outcome, Phase};
 use tokio::time::sleep;
 
@@ -23,13 +22,15 @@ const FIRST_MID: u128 = 1 << 64;
 async fn filled(replicas: u32) -> (Fixture, Vec<Command>) {
     let (fixture, random) = (Fixture::bootstrapped(replicas).await, Random::default());
     let send = |number| {
-        let Command::Send(send) = message(FIRST_MID + number) else { unreachable!() };
         let text: String = (0..250).map(|_| format!("{:016x}", random.u64())).collect();
-        Command::Send(SendMessage { body: Body::from_checked(format!("\"{text}\"").into()), ..send })
+        super::cell::message_with(FIRST_MID + number, &text)
     };
     let delete = |reply| {
         let Ok(Reply::Sent { conversation, cseq, .. }) = reply else { panic!("{reply:?}") };
-        Command::Amend(Amend { by: "alice".parse().unwrap(), conversation, cseq, change: AmendKind::Delete })
+        Command::from(Change::new(
+            Actor::User("alice".parse().unwrap()),
+            Amend::new(conversation, cseq, AmendKind::Delete),
+        ))
     };
     let replies = fixture.replica(fixture.leader().await).propose_many((0..300).map(send).collect()).await;
     fixture.converge().await;
@@ -295,12 +296,13 @@ fn a_damaged_row_is_not_copied_into_a_file_that_appears_intact() {
 fn no_file_holds_a_deleted_body_after_a_compaction() {
     run(|| async {
         let fixture = Fixture::bootstrapped(3).await;
-        let Command::Send(send) = message(FIRST_MID) else { unreachable!() };
-        let send = Command::Send(SendMessage { body: Body::from_checked("\"q7Zx-secret-K2\"".into()), ..send });
+        let send = super::cell::message_with(FIRST_MID, "q7Zx-secret-K2");
         let sent = fixture.replica(fixture.leader().await).propose(send).await;
         let Ok(Reply::Sent { conversation, cseq, .. }) = sent else { panic!("{sent:?}") };
-        let delete =
-            Command::Amend(Amend { by: "alice".parse().unwrap(), conversation, cseq, change: AmendKind::Delete });
+        let delete = Command::from(Change::new(
+            Actor::User("alice".parse().unwrap()),
+            Amend::new(conversation, cseq, AmendKind::Delete),
+        ));
         fixture.delete(vec![delete]).await;
         let sweep = Command::Sweep(cell_core::record::Sweep { from: Vec::new(), entities_max: 256 });
         fixture.replica(fixture.leader().await).propose(sweep).await.unwrap();

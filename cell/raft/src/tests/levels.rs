@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use cell_core::record::Pin;
 use cell_core::{Command, Rejection, Reply};
-use cell_types::{ConversationId, Cseq, Level};
+use cell_types::Level;
 use tokio::time::sleep;
 
 use super::{Fixture, run};
@@ -35,14 +34,12 @@ async fn install(fixture: &mut Fixture, n: usize, level: Level) {
 }
 
 async fn activate(fixture: &Fixture) -> Result<(), RaiseLevelError> {
-    fixture.replica(fixture.leader().await).activate(Level::PINS).await
+    fixture.replica(fixture.leader().await).activate(Level::EXACT_COUNTS).await
 }
 
-/// Pins the first message of [`Fixture::send`].
-async fn pin(fixture: &Fixture) -> Reply {
-    let by = "alice".parse().unwrap();
-    let conversation = ConversationId::direct(&by, &"bob1".parse().unwrap());
-    let command = Command::Pin(Pin { by, conversation, cseq: Cseq::new(1), on: true });
+/// Proposes a command that the first level lacks.
+async fn newer_command(fixture: &Fixture) -> Reply {
+    let command = Command::LimitBacklog(500_000.try_into().unwrap());
     fixture.replica(fixture.leader().await).propose(command).await.unwrap()
 }
 
@@ -52,19 +49,20 @@ fn the_level_rises_only_on_request_and_once_every_member_supports_it() {
         let mut fixture = old_cell().await;
         for n in 0..3 {
             assert!(matches!(activate(&fixture).await, Err(RaiseLevelError::Unsupported { .. })), "{n} are upgraded");
-            install(&mut fixture, n, Level::PINS).await;
+            install(&mut fixture, n, Level::EXACT_COUNTS).await;
         }
-        assert_eq!(pin(&fixture).await, Reply::Rejected(Rejection::NeedsLevel(Level::PINS)));
+        assert_eq!(newer_command(&fixture).await, Reply::Rejected(Rejection::NeedsLevel(Level::EXACT_COUNTS)));
         // Rolling back is possible until the level is raised.
         install(&mut fixture, 1, Level::INITIAL).await;
-        let refusal = RaiseLevelError::Unsupported { replica: fixture.slots[1].name.clone(), level: Level::PINS };
+        let refusal =
+            RaiseLevelError::Unsupported { replica: fixture.slots[1].name.clone(), level: Level::EXACT_COUNTS };
         assert_eq!(activate(&fixture).await, Err(refusal));
-        install(&mut fixture, 1, Level::PINS).await;
+        install(&mut fixture, 1, Level::EXACT_COUNTS).await;
 
         assert_eq!([activate(&fixture).await, activate(&fixture).await], [Ok(()), Ok(())]);
-        assert_eq!(pin(&fixture).await, Reply::Done);
+        assert_eq!(newer_command(&fixture).await, Reply::Done);
         fixture.converge().await;
-        assert_eq!([0, 1, 2].map(|n| fixture.replica(n).level()), [Level::PINS; 3]);
+        assert_eq!([0, 1, 2].map(|n| fixture.replica(n).level()), [Level::EXACT_COUNTS; 3]);
     });
 }
 
@@ -74,7 +72,7 @@ fn a_replica_with_a_new_volume_follows_the_level_of_its_log() {
         let mut fixture = old_cell().await;
         fixture.kill(2);
         fixture.slots[2].volume.wipe();
-        fixture.slots[2].level_supported = Level::PINS;
+        fixture.slots[2].level_supported = Level::EXACT_COUNTS;
         fixture.start(2).await;
         fixture.send().await;
         fixture.converge().await;

@@ -1,5 +1,8 @@
 //! Connects the server API to the cluster: where each request goes, and which service executes it there.
 
+mod change;
+mod conversation;
+
 use crate::chat::overview::Overview;
 use crate::chat::transfer::Transfers;
 use axum::response::Response;
@@ -45,9 +48,10 @@ impl Backend for Services {
     fn call(&self, request: Request) -> BoxFuture<'_, Outcome> {
         match request {
             Request::Conversation(id, _) | Request::File(id, _) => Box::pin(self.router.call(id.home(), request)),
-            Request::Import(ref import) | Request::ImportFiles(ref import, _) => {
-                Box::pin(self.router.call(import.conversation.home(), request))
-            }
+            Request::Change(ref change) => match change.home() {
+                Some(key) => Box::pin(self.router.call(key, request)),
+                None => Box::pin(async { Err(Failure::new(ErrorCode::BadRequest, "this action needs a user")) }),
+            },
             Request::User(user, op) => Box::pin(self.accounts.call(user, op)),
             Request::Events(op) => Box::pin(self.subscriptions.call(op)),
             Request::Cluster(ClusterOp::List { of, cursor, limit }) => Box::pin(self.overview.list(of, cursor, limit)),
@@ -74,19 +78,20 @@ impl Backend for Services {
 impl Host for Services {
     fn serve(&self, request: Request) -> BoxFuture<'_, Outcome> {
         // Event requests are exempt, because a leader uses some of them to activate its subscriptions.
-        if self.home.awaits_settings() && !matches!(request, Request::Events(_)) {
-            return Box::pin(async { Err(cell_protocol::Failure::misrouted(crate::chat::home::settings::AWAITED)) });
+        if let Err(awaited) = self.home.settings.check()
+            && !matches!(request, Request::Events(_))
+        {
+            return Box::pin(async { Err(awaited) });
         }
         match request {
-            Request::Conversation(id, op) => Box::pin(self.home.serve_conversation(id, op)),
-            Request::Import(import) => Box::pin(self.home.serve_import(import, Vec::new())),
-            Request::ImportFiles(import, files) => Box::pin(self.home.serve_import(import, files)),
-            Request::File(id, op) => Box::pin(self.home.serve_file(id, op)),
+            Request::Change(change) => Box::pin(change::serve(&self.home, *change)),
+            Request::Conversation(id, op) => Box::pin(conversation::serve(&self.home, id, op)),
+            Request::File(id, op) => Box::pin(self.home.attachments.serve(id, op)),
             Request::User(user, op) => Box::pin(self.accounts.serve(user, op)),
             Request::Events(op) => Box::pin(self.subscriptions.serve(op)),
             Request::Cluster(op) => Box::pin(self.overview.serve(op)),
-            Request::Cold(request) => Box::pin(self.home.cold.serve(request)),
-            Request::Tail(tail) => Box::pin(self.home.serve_tail(tail)),
+            Request::Cold(request) => Box::pin(self.home.leader.cold.serve(request)),
+            Request::Tail(tail) => Box::pin(conversation::serve_tail(&self.home.leader, tail)),
         }
     }
 }

@@ -65,8 +65,8 @@ impl Overview {
     pub(crate) async fn serve(&self, op: ClusterOp) -> Outcome {
         match op {
             ClusterOp::List { of: Listed::Bans, cursor, limit } => {
-                let (from, now) = (position(cursor)?, self.home.replica.time());
-                let page = self.home.read_confirmed(|state| state.bans(from, limit as usize, now)).await?;
+                let (from, now) = (position(cursor)?, self.home.leader.replica.time());
+                let page = self.home.leader.read_confirmed(|state| state.bans(from, limit as usize, now)).await?;
                 Ok(part(page, |(user, until)| model::BannedUser {
                     user,
                     until: Some(until).filter(|until| *until < Timestamp::MAX),
@@ -75,16 +75,17 @@ impl Overview {
             ClusterOp::List { of, cursor, limit } => {
                 let (from, are_resolved) = (position(cursor)?, of == Listed::ResolvedReports);
                 Ok(part(
-                    self.home.read_confirmed(|state| state.reports(are_resolved, from, limit as usize)).await?,
+                    self.home.leader.read_confirmed(|state| state.reports(are_resolved, from, limit as usize)).await?,
                     report,
                 ))
             }
             ClusterOp::Cells => {
                 let owned = self
                     .home
+                    .leader
                     .read_confirmed(|state| Ok(Ok(state.ranges().iter().map(|(range, _)| range.len()).sum::<u128>())))
                     .await?;
-                let space = self.home.replica.space();
+                let space = self.home.leader.replica.space();
                 Ok(Json::of(&model::CellLoad {
                     share: owned as f64 / KeyRange::ALL.len() as f64,
                     sessions: self.home.stats().sessions as u64,
@@ -94,8 +95,8 @@ impl Overview {
                 }))
             }
             ClusterOp::Relay { conversation, members, frame } => {
-                self.home.check_caught_up()?;
-                Ok(Json::of(&self.home.deliver_transient(conversation, &members, false, &frame)))
+                self.home.leader.check_caught_up()?;
+                Ok(Json::of(&self.home.relay.deliver(conversation, &members, false, &frame)))
             }
         }
     }

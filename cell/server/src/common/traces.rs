@@ -6,7 +6,7 @@
 use cell_gateway::home::{HomeCommand, TraceId};
 use cell_gateway::traces::{CommandSpan, Tracer};
 use cell_protocol::{Answer, ErrorCode, Failure, Operation};
-use cell_traces::{ExportGuard, Parent, Service, Span};
+use cell_traces::{ExportGuard, Service, Span};
 use cell_types::{CellName, ClusterId, ReplicaName};
 
 /// At 10,000 commands per second, a cell then exports 300 spans per second.
@@ -59,12 +59,6 @@ pub(crate) fn home_span(trace: TraceId, command: &HomeCommand) -> Option<Span> {
         HomeCommand::Acknowledge { .. } | HomeCommand::WatchAs { .. } | HomeCommand::Admit { .. } => None,
         _ => Span::forwarded(key(trace), "home"),
     }
-}
-
-/// The span that begins when the scheduler lets the command run. For a write, it ends once that is durable on a quorum
-/// and applied.
-pub(crate) fn execution_span(home: Option<Parent>, command: &HomeCommand) -> Option<Span> {
-    Span::child(home?, if command.is_query() { "read" } else { "commit" })
 }
 
 /// Wraps `answer` so that it ends the span first.

@@ -5,7 +5,6 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use cell_backup::{ClusterFile, Listed, Store, catalog, cluster, store};
-use cell_raft::Replica;
 use cell_types::custody::{Promotion, Standing};
 use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
@@ -15,14 +14,13 @@ use super::cold;
 use crate::cluster::peers::FencingState;
 use crate::common::application::Files;
 use crate::common::standing::SharedStanding;
+use crate::common::workers::Worker;
 
 /// A process waits this long for its stores before it serves.
 const FIRST_CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The interval between the checks of a leader. Any other replica checks when it is elected.
 const PERIOD: Duration = Duration::from_secs(5);
-const TICK: Duration = Duration::from_millis(200);
-
 pub struct Custody {
     standing: SharedStanding,
     fencing: Arc<FencingState>,
@@ -104,14 +102,13 @@ impl Custody {
         Ok(())
     }
 
-    /// Runs until the process exits.
-    pub(crate) async fn watch(self: Arc<Self>, replica: Replica) {
+    pub(crate) fn worker(self: &Arc<Self>) -> Worker {
+        Worker::for_term("custody", self, |custody, _| custody.watch())
+    }
+
+    async fn watch(self: Arc<Self>) {
         let mut heartbeat = Heartbeat::default();
         while self.successor.get().is_none() {
-            if replica.status().borrow().term_led().is_none() {
-                sleep(TICK).await;
-                continue;
-            }
             self.check().await;
             if self.standing() == Standing::Heir
                 && let Err(error) = self.inherit(&mut heartbeat).await
@@ -120,7 +117,6 @@ impl Custody {
             }
             sleep(if self.standing() == Standing::Heir { PERIOD / 2 } else { PERIOD }).await;
         }
-        std::future::pending().await
     }
 
     /// The stores that another cluster can reach. The backup is the last, so that it names only an owner that has all.

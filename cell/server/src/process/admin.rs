@@ -3,10 +3,13 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use cell_admin::files::{CheckedFiles, Orphans};
+use cell_admin::users::StepCall;
 use cell_admin::{Admin, Bootstrap, MoveRange, Refusal, SetVoters, StoredCluster, TransferLeadership};
 use cell_core::stored::Setting;
 use cell_core::{Command, Rejection, Reply};
 use cell_gateway::token::JwtKeys;
+use cell_protocol::ErrorCode;
 use cell_raft::{BootstrapRecord, Provenance, RaiseLevelError, Replica, Unavailable};
 use cell_types::cold::ColdTask;
 use cell_types::compaction::Compaction;
@@ -17,6 +20,7 @@ use cell_types::{
     ReplicaCount, ReplicaName, ReplicaStatus, Role, VolumeId,
 };
 
+use crate::chat::accounts::data::UserData;
 use crate::chat::home::Home;
 use crate::cluster::gossip::DescriptorSet;
 use crate::cluster::mover::Progress;
@@ -43,6 +47,7 @@ pub struct ReplicaAdmin {
     replica: Replica,
     health: Arc<ReplicaHealth>,
     home: Arc<Home>,
+    users: UserData,
     descriptors: Arc<DescriptorSet>,
     ranges: Ranges,
     moves: Arc<Progress>,
@@ -73,6 +78,7 @@ impl ReplicaAdmin {
             ..
         } = assembly.clone();
         Self {
+            users: UserData::new(home.clone(), backups.clone()),
             identity,
             replica_name,
             replica,
@@ -120,8 +126,8 @@ impl ReplicaAdmin {
             log_term: status.last_log_term,
             copied: (is_foreign || status.provenance == Provenance::Copy).then(copied),
             store_use: self.backups.store_use(),
-            cold: self.home.cold.status(),
-            foreign_files: self.home.why_files_are_foreign(),
+            cold: self.home.leader.cold.status(),
+            foreign_files: self.home.attachments.why_files_are_foreign(),
             restore: self.restorer.restore_status(),
             load: self.restorer.load_status(),
             backup: self.backups.status(),
@@ -148,7 +154,7 @@ impl Admin for ReplicaAdmin {
         let is_leader = status.role == cell_raft::Role::Leader;
         let lacks_token_keys = self.token_keys.is_empty();
         let keyless = lacks_token_keys.then(|| NO_TOKEN_KEYS.to_owned());
-        let contested = self.home.meters.has_contested_ranges().then(|| CONTESTED.to_owned());
+        let contested = self.home.leader.meters.has_contested_ranges().then(|| CONTESTED.to_owned());
         let halted = self.fencing.why_halted();
         let keys = self.key_files.as_ref().map(KeyFiles::loaded);
         let durability = self.durability(&status);
@@ -253,7 +259,7 @@ impl Admin for ReplicaAdmin {
     }
 
     async fn restore_step(&self, era: Era, step: RestoreStep) -> Result<(), Refusal> {
-        if step == RestoreStep::Finish && self.home.cold.is_recovering() {
+        if step == RestoreStep::Finish && self.home.leader.cold.is_recovering() {
             return Err(Refusal::Unavailable("sealed history is still being copied from the backup".to_owned()));
         }
         committed(self.restorer.step(era, step).await)
@@ -286,7 +292,7 @@ impl Admin for ReplicaAdmin {
     }
 
     async fn cold(&self, task: ColdTask) -> Result<u64, Refusal> {
-        self.home.cold.request(task).map_err(|error| match error {
+        self.home.leader.cold.request(task).map_err(|error| match error {
             crate::durability::cold::Error::Unavailable(error) => unavailable(&error),
             error => Refusal::Conflict(error.to_string()),
         })
@@ -294,6 +300,20 @@ impl Admin for ReplicaAdmin {
 
     async fn promote(&self, promotion: Promotion) -> Result<(), Refusal> {
         self.custody.promote(promotion).await.map_err(|error| Refusal::Conflict(error.to_string()))
+    }
+
+    /// After `Unavailable`, the caller finds the key's current owner, and retries there.
+    async fn user_step(&self, call: StepCall) -> Result<Vec<u8>, Refusal> {
+        self.users.step(call).await.map(|json| json.0.into()).map_err(|failure| match failure.code {
+            ErrorCode::Unavailable | ErrorCode::SlowDown => Refusal::Unavailable(failure.message),
+            _ => Refusal::Conflict(failure.message),
+        })
+    }
+
+    async fn check_file_store(&self, cursor: Option<String>, orphans: Orphans) -> Result<CheckedFiles, Refusal> {
+        // The router has already retried for as long as a failover takes.
+        let checked = self.home.attachments.check_file_store(cursor.as_deref(), orphans).await;
+        checked.map_err(|error| Refusal::Conflict(error.to_string()))
     }
 
     async fn compact(&self) -> Result<Compaction, Refusal> {
@@ -336,7 +356,7 @@ fn range_refusal(error: ranges::Error) -> Refusal {
     }
 }
 
-pub(crate) fn unavailable(error: &Unavailable) -> Refusal {
+fn unavailable(error: &Unavailable) -> Refusal {
     match error {
         Unavailable::NotLeader { leader } => Refusal::NotLeader { leader: leader.clone() },
         Unavailable::Overloaded | Unavailable::Unknown => Refusal::Unavailable(error.to_string()),

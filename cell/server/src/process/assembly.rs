@@ -18,6 +18,7 @@ use tokio::sync::mpsc;
 pub use self::gateway::{GatewayAssembly, GatewayMachine};
 use crate::chat::accounts::{self, Accounts};
 use crate::chat::backend::Services;
+use crate::chat::home::leader::Leader;
 use crate::chat::home::{self, Home, HomeSlot, KeyGenerator};
 use crate::chat::pushes::{PushTransport, Pushes};
 use crate::chat::subscriptions::{self, Subscriptions};
@@ -36,6 +37,7 @@ use crate::common::health::ReplicaHealth;
 use crate::common::meters::Meters;
 use crate::common::standing::Outside;
 use crate::common::vital;
+use crate::common::workers::Workers;
 use crate::durability::backup::{self, Backups, Stores};
 use crate::durability::cold::{self, Cold};
 use crate::durability::custody::Custody;
@@ -101,6 +103,7 @@ pub struct Assembly {
     pub(crate) dispatcher: Arc<Dispatcher>,
     pub(crate) volume: Arc<dyn Volume>,
     pub(crate) token_keys: JwtKeys,
+    pub(crate) workers: Arc<Workers>,
 }
 
 impl Assembly {
@@ -145,7 +148,8 @@ impl Assembly {
         let replica = Replica::start(options, seams, slot.clone()).await?;
         let (meters, descriptors) = (Arc::new(Meters::default()), Arc::new(DescriptorSet::default()));
         vital::spawn(halt_on_lost_commit(replica.clone(), fencing.clone()));
-        vital::spawn(custody.clone().watch(replica.clone()));
+        let workers = Workers::start(&replica);
+        workers.add(custody.worker());
         let pieces = Pieces::start(mesh.clone(), descriptors.clone(), slots.clone(), volume.clone());
         let kept_for_backups = stores.backup.is_some().then(|| pieces.clone());
         let router = Router::new(replica.clone(), descriptors.clone(), mesh.clone());
@@ -162,10 +166,15 @@ impl Assembly {
             entropy: entropy.clone(),
             fencing: fencing.clone(),
         };
-        let restorer =
-            Restorer::start(replica.clone(), stores.sources(&parts), pieces.clone(), application.subscriptions.clone());
+        let restorer = Restorer::start(
+            replica.clone(),
+            stores.sources(&parts),
+            pieces.clone(),
+            application.subscriptions.clone(),
+            &workers,
+        );
         let sealed = parts.sealed.clone();
-        let backups = Backups::start(stores.backup, parts);
+        let backups = Backups::start(stores.backup, parts, &workers);
         let parts = cold::Parts {
             standing: stores.standing.clone(),
             copies: cold::Copies { backup: custody.backup_store(), restored: stores.restored_segments },
@@ -187,42 +196,41 @@ impl Assembly {
             let (router, view, entropy) = (router.clone(), Arc::new(replica.clone()), entropy.clone());
             Transfers::new(transfer::Parts { files, router, view, entropy })
         });
-        let parts = home::Parts {
-            replica: replica.clone(),
-            meters: meters.clone(),
-            router: router.clone(),
-            application: application.clone(),
-            cold: cold.clone(),
-        };
-        let home = Home::new(parts, limits.home, &slot);
+        let leader = Leader::new(replica.clone(), meters.clone(), router.clone(), cold.clone(), application.clone());
         let caller = Caller { replica: replica.clone(), descriptors: descriptors.clone(), mesh: mesh.clone() };
-        let dispatcher = Dispatcher::start(caller.clone(), cold.clone(), home.cell_changes());
+        let dispatcher = Dispatcher::start(caller.clone(), cold.clone(), leader.cell_changes(), &workers);
+        let pushes = push_transport.map(|transport| {
+            let transport = Arc::new(Outside(stores.standing, transport));
+            Pushes::start(replica.clone(), transport, meters.clone(), router.clone(), &workers)
+        });
+        let home = Home::start(leader.clone(), (dispatcher.clone(), pushes), limits.home, &workers, &slot);
         let measured = Arc::downgrade(&home);
-        cold.start(volume.clone(), move || measured.upgrade().is_some_and(|home| home.is_idle()));
-        home.set_dispatcher(dispatcher.clone());
-        if let Some(push_transport) = push_transport {
-            let push_transport = Arc::new(Outside(stores.standing, push_transport));
-            home.set_pushes(Pushes::start(replica.clone(), push_transport, meters.clone(), router.clone()));
-        }
+        cold.start(volume.clone(), &workers, move || measured.upgrade().is_some_and(|home| home.is_idle()));
         let cluster = mesh.identity().cluster.to_string();
-        let accounts = Accounts::start(accounts::Parts {
-            replica: replica.clone(),
-            home: home.clone(),
-            router: router.clone(),
-            backups: backups.clone(),
-            cluster: cluster.clone(),
-            token_signer: application.token_signer,
-        });
-        let subscriptions = Subscriptions::start(subscriptions::Parts {
-            replica: replica.clone(),
-            home: home.clone(),
-            router: router.clone(),
-            descriptors: descriptors.clone(),
-            fencing: fencing.clone(),
-            entropy: entropy.clone(),
-            cluster,
-            configured: application.subscriptions,
-        });
+        let accounts = Accounts::start(
+            accounts::Parts {
+                replica: replica.clone(),
+                home: home.clone(),
+                router: router.clone(),
+                backups: backups.clone(),
+                cluster: cluster.clone(),
+                token_signer: application.token_signer,
+            },
+            &workers,
+        );
+        let subscriptions = Subscriptions::start(
+            subscriptions::Parts {
+                replica: replica.clone(),
+                leader: leader.clone(),
+                router: router.clone(),
+                descriptors: descriptors.clone(),
+                fencing: fencing.clone(),
+                entropy: entropy.clone(),
+                cluster,
+                configured: application.subscriptions,
+            },
+            &workers,
+        );
         let backend = Services {
             router: router.clone(),
             home: home.clone(),
@@ -249,7 +257,7 @@ impl Assembly {
         let parts = clients::Parts {
             cell: Some(cell),
             view: Arc::new(replica.clone()),
-            key_changes: home.keyring_changes(),
+            key_changes: leader.keyring_changes(),
             descriptors: descriptors.clone(),
             uplink: Uplink::new(Some(own), descriptors.clone(), mesh.clone(), arrivals),
             transfers: transfers.clone(),
@@ -269,10 +277,17 @@ impl Assembly {
             siblings.clone(),
             entropy.clone(),
         ));
-        gossip::follow(replica.clone(), slots, descriptors.clone(), mesh.clone(), meters.clone(), home.cell_changes());
-        home.start_background_tasks(KeyGenerator::new(entropy.clone(), !cross_cell.seeds.is_empty()));
+        gossip::follow(
+            replica.clone(),
+            slots,
+            descriptors.clone(),
+            mesh.clone(),
+            meters.clone(),
+            leader.cell_changes(),
+        );
+        workers.add(KeyGenerator::new(entropy.clone(), !cross_cell.seeds.is_empty()).into_worker(replica.clone()));
         let moves = Arc::new(Progress::default());
-        mover::start(caller, home.clone(), moves.clone(), cross_cell.move_rate, kept_for_backups);
+        mover::start(caller, home.clone(), moves.clone(), cross_cell.move_rate, kept_for_backups, &workers);
         vital::spawn(gossip::exchange(
             descriptors.clone(),
             mesh,
@@ -305,6 +320,7 @@ impl Assembly {
             dispatcher,
             volume,
             token_keys,
+            workers,
         })
     }
 

@@ -20,7 +20,6 @@ use tonic::service::Routes;
 use self::common::{Common, Running};
 use crate::chat::home;
 use crate::chat::pushes::PushTransport;
-use crate::chat::users::ReplicaUsers;
 use crate::cluster::mover::MoveRate;
 use crate::cluster::peers::LocalIdentity;
 use crate::common::application::{Application, FileLifecycle, Files};
@@ -192,7 +191,8 @@ async fn serve(options: Options, files_max: u64, logs: &logs::Logs) -> anyhow::R
             .await?;
     common.profiles.attach(&assembly.backend);
     let Assembly { replica, gateway, health, home, .. } = assembly.clone();
-    vital::spawn(home.replicate_settings(options.keep_direct_days, options.keep_group_days, budget.backlog_rows()));
+    let (direct, group, backlog_rows) = (options.keep_direct_days, options.keep_group_days, budget.backlog_rows());
+    home.settings.replicate(home::settings::Wanted { direct, group, backlog_rows }, &assembly.workers);
 
     let capacity = CapacityMonitor::new(&assembly, &resources);
     vital::spawn(capacity.clone().run());
@@ -286,9 +286,8 @@ fn admin_routes(
         cell: options.cell.clone(),
         incarnation: options.incarnation,
     };
-    let users = cell_admin::users_service(ReplicaUsers::new(identity.clone(), assembly), token.clone());
     let admin = ReplicaAdmin::new(identity, options.replica.clone(), assembly).with_key_files(key_files.clone());
-    Routes::new(cell_admin::service(admin.with_capacity(capacity), token.clone())).add_service(users)
+    Routes::new(cell_admin::service(admin.with_capacity(capacity), token.clone()))
 }
 
 fn pusher(file: &Path) -> anyhow::Result<Pusher> {

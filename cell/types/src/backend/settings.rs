@@ -82,6 +82,20 @@ impl HookType {
         Self::Join,
     ];
     pub const DEFAULT: &[Self] = &[Self::Send, Self::Edit, Self::Mk, Self::Add];
+
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Send => "send",
+            Self::Edit => "edit",
+            Self::Mk => "mk",
+            Self::Add => "add",
+            Self::React => "react",
+            Self::Rename => "rename",
+            Self::Upload => "upload",
+            Self::Signal => "signal",
+            Self::Join => "join",
+        }
+    }
 }
 
 /// What happens to a command when the hook fails.

@@ -3,7 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cell_api::op::{ConversationOp, Import, ImportedMessage, NewGroup, NewMessage, Request};
+use cell_core::record::{
+    Action, Actor, Amend, AmendKind, Change, ChangeMembers, DataChange, DeleteGroup, Import, ImportedMessage,
+    MakeGroup, Pin, Recipient, SendMessage, Update,
+};
 use cell_protocol::ErrorCode;
 use cell_types::{Body, ConversationId, Cseq, GroupHistory, MemberChange, MessageId, Timestamp, UserId};
 use rand::RngExt;
@@ -27,11 +30,11 @@ impl Backend {
     pub(super) async fn manage_groups(self: Arc<Self>, run_phase: watch::Receiver<RunPhase>) {
         while *run_phase.borrow() == RunPhase::Active {
             let (id, op) = draw(&mut self.lock().random);
-            let creates = matches!(op, ConversationOp::CreateGroup(_));
-            if matches!(op, ConversationOp::Delete(_)) && self.history == History::Complete {
+            let creates = matches!(op.action, Action::MakeGroup(_));
+            if matches!(op.action, Action::DeleteGroup(_)) && self.history == History::Complete {
                 self.keep_last_log(id).await;
             }
-            match self.call(Request::Conversation(id, op.clone())).await {
+            match self.call(op.clone().into()).await {
                 Ok(_) if creates => self.lock().created.push(id),
                 Ok(_) => {}
                 // The operation is drawn without regard to what exists.
@@ -48,7 +51,7 @@ impl Backend {
         while *run_phase.borrow() == RunPhase::Active {
             let batch = self.next_batch(&batches);
             let end = Cseq::new(batch.after.get() + batch.messages.len() as u64);
-            match self.call(Request::Import(batch.clone())).await {
+            match self.call(Change::new(Actor::Backend(None), batch.clone()).into()).await {
                 Ok(_) => {
                     let mut inner = self.lock();
                     let head = inner.imported.entry(batch.conversation).or_insert(end);
@@ -77,7 +80,7 @@ impl Backend {
         let conversation = ConversationId::direct(&users.0, &users.1);
         let after = inner.imported.get(&conversation).copied().unwrap_or(Cseq::ZERO);
         let message = |number: u64| ImportedMessage {
-            from: users.0.clone(),
+            sender: users.0.clone(),
             ts: IMPORTED_AT,
             body: body(after.get() + number),
             re: None,
@@ -85,7 +88,7 @@ impl Backend {
         };
         // The length follows from the position, so that starting over makes the same batches.
         let messages = (1..=1 + after.get() * 7 % 40).map(message).collect();
-        Import { conversation, users: Some(users), after, messages }
+        Import::new(conversation, Some(users), after, messages)
     }
 
     async fn pause(&self, ms_max: u64) {
@@ -94,29 +97,35 @@ impl Backend {
     }
 }
 
-fn draw(random: &mut SmallRng) -> (ConversationId, ConversationOp) {
+fn draw(random: &mut SmallRng) -> (ConversationId, Change) {
     let key = format!("order-{}", random.random_range(0..GROUPS));
     let (mid, member) = (MessageId::from_u128(random.random()), user(random.random_range(0..USERS)));
     let (cseq, on, body) = (Cseq::new(random.random_range(1..4)), random.random_bool(0.7), body(random.random()));
     let id = ConversationId::group_with_key(&key);
-    let op = match random.random_range(0..100) {
+    let (by, action): (_, Action) = match random.random_range(0..100) {
         0..25 => {
-            let (name, users, history) = (key.clone(), (0..3).map(user).collect(), GroupHistory::Join);
-            ConversationOp::CreateGroup(NewGroup { mid, name, users, owner: None, key: Some(key), data: None, history })
+            let make = MakeGroup::new(mid, key.clone(), GroupHistory::Join, (0..3).map(user).collect());
+            (None, MakeGroup { key: Some(key), ..make }.into())
         }
-        25..65 => ConversationOp::Send(NewMessage { from: member, to_user: None, mid, body, re: None, system: !on }),
+        25..65 => (
+            Some(member),
+            SendMessage { is_system: !on, ..SendMessage::new(Recipient::Conversation(id), mid, body) }.into(),
+        ),
         65..75 => {
             let change = if on { MemberChange::Add } else { MemberChange::Remove };
-            ConversationOp::ChangeMembers { mid, change, users: vec![member], role: None }
+            (None, ChangeMembers::new(id, Some(mid), change, vec![member]).into())
         }
-        75..80 => ConversationOp::Edit { cseq, mid, body },
-        80..83 => ConversationOp::DeleteMessage(cseq),
-        83..88 => ConversationOp::React { cseq, user: member, reaction: "+1".parse().expect("a reaction"), on },
-        88..93 => ConversationOp::Pin { cseq, on },
-        93..98 => ConversationOp::Update { mid, name: None, data: Some(body) },
-        _ => ConversationOp::Delete(mid),
+        75..80 => (None, Amend::new(id, cseq, AmendKind::Edit { mid, body }).into()),
+        80..83 => (None, Amend::new(id, cseq, AmendKind::Delete).into()),
+        83..88 => (
+            Some(member),
+            Amend::new(id, cseq, AmendKind::React { reaction: "+1".parse().expect("a reaction"), on }).into(),
+        ),
+        88..93 => (None, Pin::new(id, cseq, on).into()),
+        93..98 => (None, Update { data: DataChange::Set(body), ..Update::new(id, mid) }.into()),
+        _ => (None, DeleteGroup::new(id, mid).into()),
     };
-    (id, op)
+    (id, Change::new(Actor::Backend(by), action))
 }
 
 fn user(number: u32) -> UserId {

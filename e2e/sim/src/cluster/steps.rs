@@ -131,7 +131,7 @@ impl Cluster {
     async fn wait_for_change(&self) {
         let assemblies = self.replicas().filter_map(|replica| replica.assembly());
         let changes = assemblies.map(|assembly| {
-            let mut changes = assembly.home.cell_changes();
+            let mut changes = assembly.home.leader.cell_changes();
             async move { changes.changed().await.is_ok() }.boxed()
         });
         let changes: Vec<_> = changes.collect();

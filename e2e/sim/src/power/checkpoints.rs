@@ -4,7 +4,7 @@
 use std::io;
 
 use bytes::Bytes;
-use cell_core::record::{Activate, Bootstrap, Recipient, SendMessage};
+use cell_core::record::{Activate, Actor, Bootstrap, Change, Recipient, SendMessage};
 use cell_core::{Batch, Chunk, Command, Error, LogPosition, State};
 use cell_raft::open_database;
 use cell_raft::seams::Volume;
@@ -129,14 +129,14 @@ fn bootstrap_batch() -> Batch {
 /// Generates messages between a few users.
 fn messages(random: &mut StdRng) -> Batch {
     let send = |_| {
-        Command::Send(SendMessage {
-            sender: user(random),
-            to: Recipient::User(user(random)),
-            mid: MessageId::from_u128(random.random()),
-            body: Body::from_checked(Bytes::from(vec![b'.'; random.random_range(1..200)])),
-            after: None,
-            re: None,
-        })
+        Command::from(Change::new(
+            Actor::User(user(random)),
+            SendMessage::new(
+                Recipient::User(user(random)),
+                MessageId::from_u128(random.random()),
+                Body::from_checked(Bytes::from(vec![b'.'; random.random_range(1..200)])),
+            ),
+        ))
     };
     let commands = (0..4).map(send).collect();
     Batch { stamp: Timestamp::from_millis(0), commands }

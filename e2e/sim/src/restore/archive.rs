@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cell_api::op::{ConversationOp, HistoryPage, Import, ImportedMessage, Json, Request};
+use cell_api::op::{ConversationOp, HistoryPage, Json, Request};
 use cell_backup::{ClusterFile, Fault, MemoryStore, Store};
+use cell_core::record::{Actor, Amend, AmendKind, Change, Import, ImportedMessage};
 use cell_protocol::ErrorCode;
 use cell_server::durability::cold::{Destination, Settings};
 use cell_types::cold::ColdStatus;
@@ -95,7 +96,7 @@ impl<'a> Archive<'a> {
         for number in 0..CONVERSATIONS {
             let users = (user(&format!("old{number}.{}", scenario.seed)), user("archivist"));
             let message = |_| ImportedMessage {
-                from: users.0.clone(),
+                sender: users.0.clone(),
                 ts: IMPORTED_AT,
                 body: body(0),
                 re: None,
@@ -103,8 +104,10 @@ impl<'a> Archive<'a> {
             };
             let (conversation, messages) =
                 (ConversationId::direct(&users.0, &users.1), (0..MESSAGES).map(message).collect());
-            self.call(Request::Import(Import { conversation, users: Some(users), after: Cseq::ZERO, messages }))
-                .await?;
+            self.call(
+                Change::new(Actor::Backend(None), Import::new(conversation, Some(users), Cseq::ZERO, messages)).into(),
+            )
+            .await?;
             self.versions.insert(conversation, vec![vec![(0, now())]; MESSAGES as usize]);
         }
         sleep(3 * WALK_PERIOD).await;
@@ -132,11 +135,8 @@ impl<'a> Archive<'a> {
                 .nth(2 * self.random.random_range(0..CONVERSATIONS as usize / 2))
                 .expect("it was imported");
             let (index, version) = (self.random.random_range(0..MESSAGES), self.random.random_range(1..1_000_000_000));
-            let edit = ConversationOp::Edit {
-                cseq: Cseq::new(index + 1),
-                mid: MessageId::from_u128(version.into()),
-                body: body(version),
-            };
+            let edit = AmendKind::Edit { mid: MessageId::from_u128(version.into()), body: body(version) };
+            let edit = Change::new(Actor::Backend(None), Amend::new(id, Cseq::new(index + 1), edit));
             if self.random.random_bool(0.03) {
                 self.fixture.note("cold store fails");
                 self.store.set_fault(Some(
@@ -146,7 +146,7 @@ impl<'a> Archive<'a> {
                 self.store.set_fault(None);
             }
             self.check(id).await?;
-            if self.call(Request::Conversation(id, edit)).await?.is_some() {
+            if self.call(edit.into()).await?.is_some() {
                 self.versions.get_mut(&id).expect("it was imported")[index as usize].push((version, now()));
             }
             self.written.extend(self.store.objects().into_keys());

@@ -2,38 +2,31 @@
 //! the conversation's log.
 
 use cell_types::Body;
+use std::borrow::Cow;
 use std::sync::Arc;
 
-use cell_types::{ConversationId, Cseq, MemberRole};
+use cell_types::{ConversationId, Cseq, MemberRole, UserId};
 
 use super::announce::full_backlog;
-use super::backend::Actor;
 use super::log::push_event;
 use super::{react, stream};
 use crate::command::group::recall::recall;
 use crate::command::mailbox::fan_out::{NewEvent, deliver_to_all};
-use crate::record::{Amend, AmendKind};
+use crate::record::{Actor, Amend, AmendKind, Annotate};
 use crate::row::{Event, MessageBlock, MessageBlockKey};
 use crate::stored::{Amendment, MailboxEntry, MailboxKind};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Rejection, Reply};
 
 /// A change that has no effect gets the same reply as one that is applied.
-pub(in crate::command) fn amend(tables: &mut Tables, effects: &mut Vec<Effect>, amend: &Amend) -> Result<Reply, Error> {
-    amend_as(tables, effects, amend, Actor::Client)
-}
-
-pub(super) fn amend_as(
+pub(in crate::command) fn amend(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
+    actor: &Actor,
     amend: &Amend,
-    actor: Actor,
 ) -> Result<Reply, Error> {
     let id = amend.conversation;
-    if let Err(rejection) = tables.check_owner(id.home()) {
-        return Ok(Reply::Rejected(rejection));
-    }
-    let amendment = match decide(tables, amend, actor)? {
+    let amendment = match decide(tables, actor, amend)? {
         Ok(amendment) => amendment,
         Err(reply) => {
             // Records the no-op edit. Otherwise a retry after another edit would be applied as a new one.
@@ -57,18 +50,36 @@ pub(super) fn amend_as(
     Ok(Reply::Amended { revision })
 }
 
+/// An edit with the body that the hook has put in place of its own.
+pub(in crate::command) fn replaced<'a>(amend: &'a Amend, replacement: Option<&Body>) -> Cow<'a, Amend> {
+    match (&amend.change, replacement) {
+        (AmendKind::Edit { mid, .. }, Some(body)) => {
+            Cow::Owned(Amend { change: AmendKind::Edit { mid: *mid, body: body.clone() }, ..amend.clone() })
+        }
+        _ => Cow::Borrowed(amend),
+    }
+}
+
 /// Returns the amendment to apply, or the reply if nothing changes.
 pub(in crate::command) fn decide(
     tables: &Tables,
+    actor: &Actor,
     amend: &Amend,
-    actor: Actor,
 ) -> Result<Result<Amendment, Reply>, Error> {
     let (id, refuse) = (amend.conversation, |rejection| Ok(Err(Reply::Rejected(rejection))));
-    let visible = if actor == Actor::Backend && !matches!(amend.change, AmendKind::React { .. }) {
+    let sender = |known: Arc<_>| {
+        let message = tables.retained_message(id, &known, amend.cseq)?;
+        Ok(message.map(|message| message.sender.clone()).ok_or(Rejection::NoSuchMessage))
+    };
+    let by = &match actor.user().map_or_else(|| tables.with_existing(id, sender), |user| Ok(Ok(user.clone())))? {
+        Ok(by) => by,
+        Err(rejection) => return refuse(rejection),
+    };
+    let visible = if !actor.is_client() && !matches!(amend.change, AmendKind::React { .. }) {
         // The sender may have left, or never have been a member.
         tables.conversations.get(&id)?.map(|conversation| (Arc::clone(&conversation), conversation.floor.cseq))
     } else {
-        tables.visible(&amend.by, id)?
+        tables.visible(by, id)?
     };
     let Some((conversation, floor)) = visible else { return refuse(Rejection::NoSuchConversation) };
     if amend.cseq <= floor || amend.cseq > conversation.head {
@@ -77,19 +88,19 @@ pub(in crate::command) fn decide(
 
     let block = expect_row(tables.block(MessageBlockKey::of(id, amend.cseq))?, "message")?;
     let is_system = expect_row(block.get(amend.cseq), "message")?.flags.system;
-    if is_system && actor == Actor::Client && matches!(amend.change, AmendKind::Edit { .. }) {
+    if is_system && actor.is_client() && matches!(amend.change, AmendKind::Edit { .. }) {
         return refuse(Rejection::Denied("a system message cannot be edited"));
     }
-    let amendment = match check_message(tables, &block, amend)? {
+    let amendment = match check_message(tables, &block, by, amend)? {
         // A blocked or restricted user may still delete their own message.
         outcome @ (Ok(Amendment::Deleted) | Err(_)) => return Ok(outcome),
         Ok(amendment) => amendment,
     };
-    if tables.is_blocked(id, &conversation, &amend.by)? {
+    if tables.is_blocked(id, &conversation, by)? {
         return refuse(Rejection::Blocked);
     }
-    if actor == Actor::Client
-        && let Some(rejection) = tables.restriction(id, &conversation, &amend.by)?
+    if actor.is_client()
+        && let Some(rejection) = tables.restriction(id, &conversation, by)?
     {
         return refuse(rejection);
     }
@@ -97,10 +108,15 @@ pub(in crate::command) fn decide(
 }
 
 /// The part of [`decide`] that depends only on the message.
-fn check_message(tables: &Tables, block: &MessageBlock, amend: &Amend) -> Result<Result<Amendment, Reply>, Error> {
-    let (role, now) = (tables.role_of(amend.conversation, &amend.by)?, tables.position.log_time);
+fn check_message(
+    tables: &Tables,
+    block: &MessageBlock,
+    by: &UserId,
+    amend: &Amend,
+) -> Result<Result<Amendment, Reply>, Error> {
+    let (role, now) = (tables.role_of(amend.conversation, by)?, tables.position.log_time);
     let message = expect_row(block.get(amend.cseq), "message")?;
-    let (is_own, is_deleted) = (message.sender == amend.by, message.body.is_none() || message.has_expired(now));
+    let (is_own, is_deleted) = (message.sender == *by, message.body.is_none() || message.has_expired(now));
     let unchanged = Reply::Amended { revision: message.revision };
     Ok(match &amend.change {
         AmendKind::Edit { .. } if !is_own => Err(Reply::Rejected(Rejection::NotTheSender)),
@@ -114,20 +130,16 @@ fn check_message(tables: &Tables, block: &MessageBlock, amend: &Amend) -> Result
         AmendKind::Delete if is_deleted => Err(unchanged),
         AmendKind::Delete => Ok(Amendment::Deleted),
         AmendKind::React { .. } if is_deleted => Err(Reply::Rejected(Rejection::NoSuchMessage)),
-        AmendKind::React { reaction, on } => {
-            react::decide(tables, (amend.conversation, message), &amend.by, reaction, *on)?
-                .and_then(|change| change.ok_or(unchanged))
-        }
+        AmendKind::React { reaction, on } => react::decide(tables, (amend.conversation, message), by, reaction, *on)?
+            .and_then(|change| change.ok_or(unchanged)),
     })
 }
 
 /// Sets or removes a message's annotation, which is no revision.
-pub(super) fn annotate(
+pub(in crate::command) fn annotate(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
-    (id, cseq): (ConversationId, Cseq),
-    meta: Option<&Body>,
-    revision: Option<u32>,
+    &Annotate { conversation: id, cseq, ref meta, revision, .. }: &Annotate,
 ) -> Result<Reply, Error> {
     let Some(message) = tables.message_with_body(id, cseq)? else {
         return Ok(Reply::Rejected(Rejection::NoSuchMessage));
@@ -135,11 +147,11 @@ pub(super) fn annotate(
     if revision.is_some_and(|revision| revision != message.revision) {
         return Ok(Reply::Rejected(Rejection::Conflict("the message has another revision")));
     }
-    if message.flags.extras().meta.as_ref() != meta {
+    if message.flags.extras().meta != *meta {
         if let Some(rejection) = full_backlog(tables, id)? {
             return Ok(Reply::Rejected(rejection));
         }
-        record(tables, effects, (id, cseq), Amendment::Annotated(meta.cloned()))?;
+        record(tables, effects, (id, cseq), Amendment::Annotated(meta.clone()))?;
     }
     Ok(Reply::Amended { revision: message.revision })
 }
@@ -198,6 +210,7 @@ pub(in crate::command) fn record(
 
 #[cfg(test)]
 mod tests {
+    use crate::record::*;
     use cell_types::MessageId;
 
     use super::*;
@@ -214,7 +227,7 @@ mod tests {
 
     fn amend(cell: &mut TestCell, by: &str, cseq: u64, change: AmendKind) -> Reply {
         let (by, conversation) = (user(by), direct("alice", "bob"));
-        cell.apply(Amend { by, conversation, cseq: Cseq::new(cseq), change })
+        cell.apply(client(by, Amend::new(conversation, Cseq::new(cseq), change)))
     }
 
     /// A cell in which Alice has sent Bob one message.
@@ -302,11 +315,11 @@ mod tests {
     fn a_retried_send_is_deduplicated_after_an_edit_or_deletion() {
         let mut cell = TestCell::new();
         let send = cell.message("alice", "bob", "helo");
-        cell.apply(crate::Command::Send(send.clone()));
+        cell.apply(Command::from(send.clone()));
         amend(&mut cell, "alice", 1, edit(9, "hello"));
-        assert_eq!(sent_again(1), cell.apply(crate::Command::Send(send.clone())));
+        assert_eq!(sent_again(1), cell.apply(Command::from(send.clone())));
         amend(&mut cell, "alice", 1, AmendKind::Delete);
-        assert_eq!(sent_again(1), cell.apply(crate::Command::Send(send)));
+        assert_eq!(sent_again(1), cell.apply(Command::from(send)));
     }
 
     #[test]
@@ -329,7 +342,7 @@ mod tests {
         cell.send_to_group(conversation, "alice", "hello");
         let mut react = |by: u32, key: u32, on| {
             let change = AmendKind::React { reaction: key.to_string().parse().unwrap(), on };
-            cell.apply(Amend { by: user(&format!("u{by}")), conversation, cseq: Cseq::new(1), change }) == revised(0)
+            cell.apply(client(user(&format!("u{by}")), Amend::new(conversation, Cseq::new(1), change))) == revised(0)
         };
         let accepted = (1..10).map(|by| (0..40).filter(|key| react(by, *key, true)).count());
         assert_eq!(accepted.collect::<Vec<_>>(), [32, 32, 32, 32, 32, 32, 32, 32, 0]);

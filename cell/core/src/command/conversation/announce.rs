@@ -6,25 +6,33 @@ use cell_types::{ConversationId, Cseq, MemberRole, Notice, UserId};
 
 use super::log::{append_event, deliver_newest};
 use crate::command::mailbox::fan_out::adds_to_backlog;
+use crate::record::Actor;
 use crate::row::{Conversation, Event};
 use crate::stored::MailboxKind;
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Rejection};
 
-/// The conversation and the message after which this user can see it, if the user may manage it: both members of a direct
-/// conversation, and the admins and owner of a group.
+/// The conversation and the message after which the actor can see it, if the actor may manage it: the backend, both members of a
+/// direct conversation, and the admins and owner of a group.
 pub(in crate::command) fn managed_by(
     tables: &Tables,
-    user: &UserId,
+    actor: &Actor,
     id: ConversationId,
 ) -> Result<Result<(Arc<Conversation>, Cseq), Rejection>, Error> {
-    if let Err(rejection) = tables.check_owner(id.home()) {
-        return Ok(Err(rejection));
-    }
+    let Some(user) = actor.client() else {
+        return tables.with_existing(id, |known| Ok(Ok((Arc::clone(&known), known.floor.cseq))));
+    };
     let Some(visible) = tables.visible(user, id)? else { return Ok(Err(Rejection::NoSuchConversation)) };
     let group = tables.group(id)?;
     let role = group.as_ref().and_then(|group| group.member(user.key())).map(|member| member.role);
     Ok(if role.is_some_and(|role| role < MemberRole::Admin) { Err(Rejection::RoleForbids) } else { Ok(visible) })
+}
+
+impl Tables {
+    /// The user whom an event names as its cause: the client's user, or for the backend the group's owner.
+    pub(in crate::command) fn named(&self, actor: &Actor, id: ConversationId) -> Result<Option<UserId>, Error> {
+        actor.client().map_or_else(|| self.owner_of(id), |user| Ok(Some(user.clone())))
+    }
 }
 
 /// Why this user cannot add an event to the conversation now, if so.

@@ -26,21 +26,7 @@ pub(in crate::command) fn import(
     effects: &mut Vec<Effect>,
     import: &Import,
 ) -> Result<Reply, Error> {
-    import_with(tables, effects, import, &[], &[])
-}
-
-/// `files` has a list for each message, or is empty. The messages at the indexes in `erased`, which ascend, are stored as deleted.
-pub(in crate::command) fn import_with(
-    tables: &mut Tables,
-    effects: &mut Vec<Effect>,
-    import: &Import,
-    files: &[Vec<FileId>],
-    erased: &[usize],
-) -> Result<Reply, Error> {
-    let id = import.conversation;
-    if let Err(rejection) = tables.check_owner(id.home()) {
-        return Ok(Reply::Rejected(rejection));
-    }
+    let Import { conversation: id, ref files, ref erased, .. } = *import;
     let Some(before) = conversation_of(tables, import)? else {
         return Ok(Reply::Rejected(Rejection::NoSuchConversation));
     };

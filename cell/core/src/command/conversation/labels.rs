@@ -6,9 +6,9 @@ use super::announce::full_backlog;
 use super::log::{append_event, deliver_newest};
 use super::publish::note_change;
 use crate::Error;
-use crate::command::identified::once;
+use crate::command::once::{hash, once};
 use crate::effect::Effect;
-use crate::record::{OpenDirect, UpdateGroup};
+use crate::record::{OpenDirect, Update};
 use crate::reply::{Rejection, Reply};
 use crate::row::{
     Changed, Conversation, Event, GroupDetails, GroupDetailsKey, GroupKey, RequestsKey, Tagged, TaggedKey,
@@ -17,7 +17,7 @@ use crate::stored::{Labels, MailboxKind};
 use crate::tables::{Tables, expect_row};
 
 /// No mailbox learns of the conversation before its first event.
-pub(super) fn open_direct(tables: &mut Tables, open: &OpenDirect) -> Result<Reply, Error> {
+pub(in crate::command) fn open_direct(tables: &mut Tables, open: &OpenDirect) -> Result<Reply, Error> {
     let (id, (one, other)) = (open.conversation(), &open.users);
     if let Some(known) = tables.conversations.get(&id)?.filter(|known| known.exists()) {
         let is_same = !id.is_keyed_direct()
@@ -36,19 +36,18 @@ pub(super) fn open_direct(tables: &mut Tables, open: &OpenDirect) -> Result<Repl
 }
 
 /// A group's labels change together with its name.
-pub(super) fn update_direct(
+pub(in crate::command) fn update_direct(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
-    update: &UpdateGroup,
-    attributes: &Attributes,
+    update: &Update,
 ) -> Result<Reply, Error> {
-    let id = update.conversation;
+    let (id, attributes) = (update.conversation, &update.attributes);
     let key = RequestsKey { conversation: id, member: UserKey::FIRST };
     once(
         tables,
         |tables| &mut tables.requests,
         key,
-        (update.mid, &(&update.data, attributes)),
+        (update.mid, hash(&(&update.data, attributes))),
         |tables| {
             let old = tables.home_labels(id)?;
             let new = changed(id, Labels { data: update.data.apply(old.data.as_ref()), ..old.clone() }, attributes);

@@ -16,12 +16,10 @@ use crate::{Effect, Error, Rejection, Reply};
 pub(in crate::command) fn mark_read(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
+    reader: &UserId,
     mark: &MarkRead,
 ) -> Result<Reply, Error> {
-    let MarkRead { reader, conversation: id, upto } = mark;
-    if let Err(rejection) = tables.check_owner(id.home()) {
-        return Ok(Reply::Rejected(rejection));
-    }
+    let MarkRead { conversation: id, upto, .. } = mark;
     let Some(index) = reader_index(tables, *id, reader)? else {
         return Ok(Reply::Rejected(Rejection::NoSuchConversation));
     };
@@ -137,6 +135,7 @@ fn reader_index(tables: &mut Tables, id: ConversationId, reader: &UserId) -> Res
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::record::*;
     use crate::tests::test_cell::*;
 
     fn with_messages() -> TestCell {
@@ -175,7 +174,7 @@ mod tests {
     #[test]
     fn a_non_member_cannot_mark_as_read() {
         let mut cell = with_messages();
-        let mark = |conversation| MarkRead { reader: user("carol"), conversation, upto: cell_types::Cseq::new(1) };
+        let mark = |conversation| client(user("carol"), MarkRead::new(conversation, cell_types::Cseq::new(1)));
         let (theirs, missing) = (mark(direct("alice", "bob")), mark(direct("carol", "dave")));
         assert_eq!(cell.apply(theirs), rejected(Rejection::NoSuchConversation));
         assert_eq!(cell.apply(missing), rejected(Rejection::NoSuchConversation));

@@ -1,9 +1,9 @@
 //! Pinning and unpinning a message.
 
-use cell_types::{ConversationId, Cseq, Notice, UserId};
+use cell_types::{Notice, UserId};
 
 use super::announce::{announce, full_backlog, managed_by, write_rejection};
-use crate::record::Pin;
+use crate::record::{Actor, Pin};
 use crate::row::{MessageBlockKey, Pinned};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Rejection, Reply};
@@ -11,44 +11,38 @@ use crate::{Effect, Error, Rejection, Reply};
 /// Per conversation. They are stored in its row, which every message rewrites.
 const PINS_MAX: usize = 50;
 
-pub(in crate::command) fn pin(tables: &mut Tables, effects: &mut Vec<Effect>, pin: &Pin) -> Result<Reply, Error> {
-    let Pin { ref by, conversation: id, cseq, on } = *pin;
-    match managed_by(tables, by, id)?.map(|(_, floor)| floor) {
-        Err(rejection) => Ok(Reply::Rejected(rejection)),
-        Ok(floor) if cseq <= floor => Ok(Reply::Rejected(Rejection::NoSuchMessage)),
-        Ok(_) => set_pin(tables, effects, (id, cseq), on, Some(by)),
-    }
-}
-
-/// The caller has checked that the message is not older than the history that the user may see.
-pub(super) fn set_pin(
+/// The backend pins in the owner's name.
+pub(in crate::command) fn pin(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
-    (id, cseq): (ConversationId, Cseq),
-    on: bool,
-    by: Option<&UserId>,
+    actor: &Actor,
+    pin: &Pin,
 ) -> Result<Reply, Error> {
-    let conversation = expect_row(tables.conversations.get(&id)?, "conversation")?;
-    if cseq > conversation.head {
+    let Pin { conversation: id, cseq, on, .. } = *pin;
+    let (conversation, floor) = match managed_by(tables, actor, id)? {
+        Ok(visible) => visible,
+        Err(rejection) => return Ok(Reply::Rejected(rejection)),
+    };
+    if cseq <= floor || cseq > conversation.head {
         return Ok(Reply::Rejected(Rejection::NoSuchMessage));
     }
     // Delivering the event reads the message too.
     tables.require_hot(id, cseq, cseq)?;
     drop(conversation);
-    let pins = match decide(tables, (id, cseq), on, by)? {
+    let by = tables.named(actor, id)?;
+    let pins = match decide(tables, pin, by.as_ref())? {
         Ok(pins) => pins,
         Err(reply) => return Ok(reply),
     };
     expect_row(tables.conversations.get_mut(&id)?, "conversation")?.pins = pins;
-    announce(tables, effects, Notice::Pin { conv: id, cseq, on, by: by.cloned() })?;
+    announce(tables, effects, Notice::Pin { conv: id, cseq, on, by })?;
     Ok(Reply::Done)
 }
 
 /// Returns the new pins, or the reply if nothing changes. The message exists.
 pub(in crate::command) fn decide(
     tables: &Tables,
-    (id, cseq): (ConversationId, Cseq),
-    on: bool,
+    &Pin { conversation: id, cseq, on, .. }: &Pin,
     by: Option<&UserId>,
 ) -> Result<Result<Vec<Pinned>, Reply>, Error> {
     let (now, refuse) = (tables.position.log_time, |rejection| Ok(Err(Reply::Rejected(rejection))));
@@ -78,11 +72,11 @@ mod tests {
     use cell_types::{ConversationId, Cseq, GroupHistory, MemberChange, MessageId, Ttl};
 
     use super::*;
-    use crate::record::{Amend, AmendKind, Block, Hide, MakeGroup, SetTimer};
+    use crate::record::*;
     use crate::tests::test_cell::*;
 
-    fn set(by: &str, conversation: ConversationId, cseq: u64, on: bool) -> Pin {
-        Pin { by: user(by), conversation, cseq: Cseq::new(cseq), on }
+    fn set(by: &str, conversation: ConversationId, cseq: u64, on: bool) -> Change {
+        client(user(by), Pin::new(conversation, Cseq::new(cseq), on))
     }
 
     fn pins(cell: &TestCell, of: &str, id: ConversationId) -> Vec<u64> {
@@ -118,7 +112,7 @@ mod tests {
         assert_eq!(cell.apply(set("carol", id, 1, true)), rejected(Rejection::NoSuchConversation));
         assert_eq!(cell.state.pins(&user("carol"), id).unwrap(), Err(Rejection::NoSuchConversation));
         assert_eq!(cell.apply(set("bob", id, 2, true)), rejected(Rejection::NoSuchMessage));
-        cell.apply(Block { by: user("alice"), user: user("bob"), on: true });
+        cell.apply(client(user("alice"), Block::new(user("bob"), true)));
         assert_eq!(cell.apply(set("bob", id, 1, true)), rejected(Rejection::Blocked));
     }
 
@@ -128,7 +122,7 @@ mod tests {
         (1..=50).for_each(|cseq| assert_eq!(cell.apply(set("bob", id, cseq, true)), Reply::Done));
         let full = rejected(Rejection::LimitReached("pinned messages per conversation"));
         assert_eq!(cell.apply(set("bob", id, 51, true)), full);
-        cell.apply(Amend { by: user("alice"), conversation: id, cseq: Cseq::new(1), change: AmendKind::Delete });
+        cell.apply(client(user("alice"), Amend::new(id, Cseq::new(1), AmendKind::Delete)));
         assert_eq!(cell.apply(set("bob", id, 1, true)), rejected(Rejection::NoSuchMessage));
         assert_eq!(cell.apply(set("bob", id, 51, true)), Reply::Done);
         assert_eq!(pins(&cell, "alice", id), (2..=51).collect::<Vec<_>>());
@@ -137,11 +131,11 @@ mod tests {
     #[test]
     fn expired_and_hidden_messages_are_left_out() {
         let (mut cell, id) = with_messages(1);
-        cell.apply(SetTimer { by: user("alice"), conversation: id, ttl: Ttl::try_from(5_000).ok() });
+        cell.apply(client(user("alice"), SetTimer::new(id, Ttl::try_from(5_000).ok())));
         cell.send("alice", "bob", "expires");
         (1..=2).for_each(|cseq| assert_eq!(cell.apply(set("bob", id, cseq, true)), Reply::Done));
         cell.wait(Duration::from_secs(5));
-        cell.apply(Hide { by: user("bob"), conversation: id, cseq: Cseq::new(1) });
+        cell.apply(client(user("bob"), Hide::new(id, Cseq::new(1))));
         assert_eq!((pins(&cell, "alice", id), pins(&cell, "bob", id)), (vec![1], vec![]));
     }
 
@@ -149,7 +143,7 @@ mod tests {
     fn in_a_group_admins_pin_and_only_members_who_see_the_message_are_notified() {
         let mut cell = TestCell::at_newest_level();
         let (maker, mid, history) = (user("alice"), MessageId::from_u128(1), GroupHistory::Join);
-        let make = MakeGroup { creator: maker, mid, name: "trip".to_owned(), history, users: vec![user("bob")] };
+        let make = client(maker, MakeGroup::new(mid, "trip".to_owned(), history, vec![user("bob")]));
         let Reply::Created { conversation: id } = cell.apply(make) else { panic!() };
         cell.send_to_group(id, "bob", "before carol");
         cell.apply(members("alice", id, MemberChange::Add, &["carol"]));

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::announce::full_backlog;
 use super::log::{append_event, deliver_newest};
-use crate::record::Report;
+use crate::record::{Report, Resolve};
 use crate::row::{Event, EventBlockKey};
 use crate::store::Blocks;
 use crate::stored::MailboxKind;
@@ -20,16 +20,13 @@ use crate::{Effect, Error, Rejection, Reply};
 const REPEAT_WITHIN_EVENTS: u64 = 256;
 
 /// Neither blocks nor restrictions prevent a report, and the message may have been deleted since.
-pub(super) fn report(
+pub(in crate::command) fn report(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
+    by: &UserId,
     report: &Report,
-    comment: Option<&String>,
 ) -> Result<Reply, Error> {
-    let Report { ref by, conversation: id, cseq, reason } = *report;
-    if let Err(rejection) = tables.check_owner(id.home()) {
-        return Ok(Reply::Rejected(rejection));
-    }
+    let Report { conversation: id, cseq, reason, ref comment, .. } = *report;
     let Some((conversation, floor)) = tables.visible(by, id)? else {
         return Ok(Reply::Rejected(Rejection::NoSuchConversation));
     };
@@ -65,7 +62,7 @@ pub(super) fn report(
     let index = expect_row(tables.conversations.get_mut(&id)?, "conversation")?.index_or_insert(by);
     let key = ReportKey(id, append_event(tables, id, event(index))?);
     if let Some(message) = message {
-        let (by, comment, ts) = (by.clone(), comment.cloned(), tables.position.log_time);
+        let (by, comment, ts) = (by.clone(), comment.clone(), tables.position.log_time);
         store(
             tables,
             key,
@@ -103,11 +100,11 @@ fn list(tables: &mut Tables, ReportKey(id, eseq): ReportKey, catalog: Option<Cat
 }
 
 /// A repeat may replace the note, and keeps the time.
-pub(super) fn resolve(tables: &mut Tables, key: ReportKey, note: Option<&String>) -> Result<Reply, Error> {
-    let now = tables.position.log_time;
+pub(in crate::command) fn resolve(tables: &mut Tables, resolve: &Resolve) -> Result<Reply, Error> {
+    let (key, now) = (ReportKey(resolve.conversation, resolve.report), tables.position.log_time);
     let Some(report) = tables.reports.get_mut(&key)? else { return Ok(Reply::Rejected(Rejection::NoSuchReport)) };
     report.resolved_at.get_or_insert(now);
-    report.note = note.cloned().or(report.note.take());
+    report.note = resolve.note.clone().or(report.note.take());
     let expiry = report.expiry();
     tables.set_deadline(key.0, expiry, Deadline::Report(key.1))?;
     list(tables, key, Some(Catalog::ResolvedReports)).map(|()| Reply::Done)

@@ -2,11 +2,12 @@
 
 use crate::command::restore::fork::fork;
 use crate::row::{Conduct, ConductKey, Deadline};
-use cell_types::{ConversationId, UserId};
+use cell_types::ConversationId;
 use cell_types::{PlacementKey, Timestamp, UserKey};
 
 use super::publish::announce_change;
 use crate::effect::Effect;
+use crate::record::{Restrict, Silence};
 use crate::row::{Changed, Restrictions, RestrictionsKey};
 use crate::tables::{Tables, expect_row};
 use crate::{Error, Rejection, Reply};
@@ -14,12 +15,10 @@ use crate::{Error, Rejection, Reply};
 /// Every message of a restricted conversation is checked against all of them.
 const SILENCED_MAX: usize = 256;
 
-pub(super) fn restrict(
+pub(in crate::command) fn restrict(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
-    id: ConversationId,
-    frozen: bool,
-    users: &[UserId],
+    &Restrict { conversation: id, frozen, silenced: ref users, .. }: &Restrict,
 ) -> Result<Reply, Error> {
     if users.len() > SILENCED_MAX {
         return Ok(Reply::Rejected(Rejection::LimitReached("silenced users per conversation")));
@@ -42,12 +41,10 @@ pub(super) fn restrict(
 }
 
 /// Silences one user, or lifts that. The list of [`restrict`] is separate.
-pub(super) fn silence(
+pub(in crate::command) fn silence(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
-    id: ConversationId,
-    user: &UserId,
-    until: Timestamp,
+    &Silence { conversation: id, ref user, until, .. }: &Silence,
 ) -> Result<Reply, Error> {
     let (key, now) = (ConductKey { conversation: id, member: user.key() }, tables.position.log_time);
     let until = if now < until { until } else { Timestamp::default() };

@@ -6,7 +6,7 @@ use crate::stored::Extras;
 use std::sync::Arc;
 
 use cell_types::planted::{Planted, is_planted};
-use cell_types::{Body, ConversationId, ConversationKind, Cseq, Eseq, FileId, MessageId, Timestamp, UserId};
+use cell_types::{Body, ConversationId, ConversationKind, Cseq, Eseq, MessageId, Timestamp, UserId};
 use sha2::{Digest, Sha256};
 
 use super::log::push_event;
@@ -16,7 +16,7 @@ use crate::command::mailbox::fan_out::{NewEvent, adds_to_backlog, deliver_to_all
 use crate::command::removal::remove_expired::append_expiring;
 use crate::command::removal::sweep::SURPLUS_STEP;
 use crate::dedupe::{self, Lookup};
-use crate::record::{Recipient, SendMessage};
+use crate::record::{Actor, Recipient, SendMessage};
 use crate::row::{BodyHash, Conversation, ERASED, Event, GroupKey, MessageBlockKey, NewMessage};
 use crate::row::{Outsider, OutsiderKey};
 use crate::stored::{Lineage, MailboxEntry, MailboxKind, Message, MessageFlags};
@@ -27,20 +27,33 @@ use crate::{Effect, Error, Rejection, Reply};
 /// members, plus 256.
 const PARTICIPANTS_MAX: usize = 20_256;
 
-pub(in crate::command) use crate::record::Author;
+pub(in crate::command) const NO_NEW_DIRECT: Rejection =
+    Rejection::Denied("only the application can start a direct conversation");
 
-/// A message with all of its sender's options.
-#[derive(Clone, Copy)]
-pub(super) struct SendRequest<'a> {
-    pub(super) send: &'a SendMessage,
-    pub(super) author: Author,
-    pub(super) files: &'a [FileId],
+/// Whose rules apply to a message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::command) enum Author {
+    Client,
+    Backend,
+    /// The backend, with a system message.
+    System,
 }
 
-impl<'a> SendRequest<'a> {
-    pub(super) fn of(send: &'a SendMessage, author: Author) -> Self {
-        Self { send, author, files: &[] }
+impl Author {
+    pub(in crate::command) const fn of(actor: &Actor, is_system: bool) -> Self {
+        match actor {
+            Actor::User(_) => Self::Client,
+            _ if is_system => Self::System,
+            _ => Self::Backend,
+        }
     }
+}
+
+#[derive(Clone, Copy)]
+struct SendRequest<'a> {
+    sender: &'a UserId,
+    author: Author,
+    send: &'a SendMessage,
 }
 
 /// The inputs that decide whether a user may send a message.
@@ -52,46 +65,43 @@ pub(in crate::command) struct Intent<'a> {
     pub(in crate::command) author: Author,
 }
 
-/// A client that saw no answer may send again; the message id makes that harmless.
+/// Whether the backend's message may start its conversation: a direct one, but not with a system message.
+pub(in crate::command) fn may_start(sender: &UserId, send: &SendMessage) -> bool {
+    // A reservation for a user answers with the ID of a direct conversation that may have no message yet.
+    let names_users = matches!(send.to, Recipient::User(_))
+        || (!send.files.is_empty() && send.to.conversation(sender).kind() == ConversationKind::Direct);
+    names_users && !send.is_system
+}
+
+/// Stores the replacement if there is one. A sender who saw no answer may send again, and repeats are compared with the original body.
 pub(in crate::command) fn send(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
+    (actor, sender): (&Actor, &UserId),
     send: &SendMessage,
-) -> Result<Reply, Error> {
-    send_as(tables, effects, SendRequest::of(send, Author::Client), None, Extras::default())
-}
-
-/// Stores the replacement if there is one. Repeats are compared with the original body.
-pub(super) fn send_as(
-    tables: &mut Tables,
-    effects: &mut Vec<Effect>,
-    request: SendRequest<'_>,
     replacement: Option<&Body>,
-    mut extras: Extras,
 ) -> Result<Reply, Error> {
-    let SendRequest { send, author, files } = request;
-    let id = send.conversation();
-    if let Err(rejection) = tables.check_owner(id.home()) {
-        return Ok(Reply::Rejected(rejection));
-    }
+    let (id, author, files) = (send.to.conversation(sender), Author::of(actor, send.is_system), &send.files);
+    let request = SendRequest { sender, author, send };
     let hash = body_hash(request);
     if let Some(reply) = refuse_or_repeat(tables, id, request, &hash, send.after)? {
         return Ok(reply);
     }
-    if tables.backlog.is_full() && exceeds_backlog(tables, id, send)? {
+    if tables.backlog.is_full() && exceeds_backlog(tables, id, request)? {
         return Ok(Reply::Rejected(Rejection::Backlog));
     }
+    let mut extras = Extras { is_streaming: send.is_stream, push: send.push.clone(), ..Extras::default() };
     if let Some(file) = files.first().filter(|_| tables.level() >= cell_types::Level::APPS) {
         extras.attachment =
             expect_row(tables.files.get(&FileKey(id, *file))?, "file")?.info.content.map(|content| content.media_type);
     }
-    let stored = store(tables, id, (send, author), (replacement.unwrap_or(&send.body), extras), hash)?;
+    let stored = store(tables, id, request, (replacement.unwrap_or(&send.body), extras), hash)?;
     tables.attach(id, stored.message.cseq, files)?;
     if author == Author::System
         && tables.level() >= cell_types::Level::ACCOUNT_RECORDS
-        && tables.visible(&send.sender, id)?.is_none()
+        && tables.visible(sender, id)?.is_none()
     {
-        let key = OutsiderKey { conversation: id, member: send.sender.key() };
+        let key = OutsiderKey { conversation: id, member: sender.key() };
         if tables.outsiders.get(&key)?.is_none() {
             tables.outsiders.get_mut_or(&key, || Outsider)?;
         }
@@ -101,14 +111,14 @@ pub(super) fn send_as(
     Ok(reply)
 }
 
-/// The reply that a client's message would get, or `None` if it would be stored once its predecessor is.
-pub(super) fn earlier_answer_or_refusal(
+/// The reply that a message would get, or `None` if it would be stored once its predecessor is.
+pub(in crate::command) fn earlier_answer_or_refusal(
     tables: &Tables,
     id: ConversationId,
+    (actor, sender): (&Actor, &UserId),
     send: &SendMessage,
-    files: &[FileId],
 ) -> Result<Option<Reply>, Error> {
-    let request = SendRequest { send, author: Author::Client, files };
+    let request = SendRequest { sender, author: Author::of(actor, send.is_system), send };
     refuse_or_repeat(tables, id, request, &body_hash(request), None)
 }
 
@@ -116,14 +126,14 @@ pub(super) fn earlier_answer_or_refusal(
 fn refuse_or_repeat(
     tables: &Tables,
     id: ConversationId,
-    SendRequest { send, author, files }: SendRequest<'_>,
+    SendRequest { sender, author, send }: SendRequest<'_>,
     hash: &BodyHash,
     after: Option<MessageId>,
 ) -> Result<Option<Reply>, Error> {
     let conversation = tables.conversations.get(&id)?;
-    let index = conversation.as_deref().and_then(|conversation| conversation.index_of(&send.sender));
+    let index = conversation.as_deref().and_then(|conversation| conversation.index_of(sender));
     let look_up = |mid| match (conversation.as_deref(), index.or(outsider_index(id, author))) {
-        (Some(conversation), Some(index)) => dedupe::find(tables, id, conversation, (index, &send.sender), mid),
+        (Some(conversation), Some(index)) => dedupe::find(tables, id, conversation, (index, sender), mid),
         _ => Ok(Lookup::New),
     };
     let own = look_up(send.mid)?;
@@ -139,22 +149,19 @@ fn refuse_or_repeat(
             Reply::Rejected(Rejection::MidReuse)
         }));
     }
-    let intent = Intent { sender: &send.sender, to: &send.to, re: send.re, author };
+    let intent = Intent { sender, to: &send.to, re: send.re, author };
     if let Some(rejection) = refusal(tables, id, intent, conversation.as_deref(), index)? {
         return Ok(Some(Reply::Rejected(rejection)));
     }
     if author == Author::Client && conversation.as_ref().is_some_and(|conversation| conversation.uses.rules) {
-        let sent_at = tables
-            .conduct
-            .get(&ConductKey { conversation: id, member: send.sender.key() })?
-            .unwrap_or_default()
-            .sent_at;
+        let sent_at =
+            tables.conduct.get(&ConductKey { conversation: id, member: sender.key() })?.unwrap_or_default().sent_at;
         let passed = u64::try_from(tables.position.log_time.since(sent_at).as_millis()).unwrap_or(u64::MAX);
-        if let wait_ms @ 1.. = tables.slow_ms(id, &send.sender)?.saturating_sub(passed) {
+        if let wait_ms @ 1.. = tables.slow_ms(id, sender)?.saturating_sub(passed) {
             return Ok(Some(Reply::Rejected(Rejection::TooSoon(wait_ms))));
         }
     }
-    if !tables.can_attach(id, &send.sender, files)? {
+    if !tables.can_attach(id, sender, &send.files)? {
         return Ok(Some(Reply::Rejected(Rejection::NoSuchFile)));
     }
     if matches!(own, Lookup::Crowded) {
@@ -163,7 +170,7 @@ fn refuse_or_repeat(
     }
     let Some(after) = after.filter(|_| !is_planted(Planted::AfterIgnored)) else { return Ok(None) };
     if let (Some(conversation), Some(index)) = (conversation.as_deref(), index)
-        && dedupe::is_newest(tables, id, conversation, (index, &send.sender), after)?
+        && dedupe::is_newest(tables, id, conversation, (index, sender), after)?
     {
         return Ok(None);
     }
@@ -220,9 +227,13 @@ fn outsider_index(id: ConversationId, author: Author) -> Option<usize> {
 
 /// Whether the message would exceed the backlog limit. Before its first message, a direct conversation has no stored
 /// members.
-fn exceeds_backlog(tables: &Tables, id: ConversationId, send: &SendMessage) -> Result<bool, Error> {
+fn exceeds_backlog(
+    tables: &Tables,
+    id: ConversationId,
+    SendRequest { sender, send, .. }: SendRequest<'_>,
+) -> Result<bool, Error> {
     match &send.to {
-        Recipient::User(other) => lacks_room(tables, id, [send.sender.key(), other.key()]),
+        Recipient::User(other) => lacks_room(tables, id, [sender.key(), other.key()]),
         Recipient::Conversation(_) => adds_to_backlog(tables, id),
     }
 }
@@ -238,7 +249,7 @@ struct Stored {
 fn store(
     tables: &mut Tables,
     id: ConversationId,
-    (send, author): (&SendMessage, Author),
+    SendRequest { sender, author, send }: SendRequest<'_>,
     (body, extras): (&Body, Extras),
     hash: BodyHash,
 ) -> Result<Stored, Error> {
@@ -246,11 +257,11 @@ fn store(
     let conversation = match &send.to {
         Recipient::User(other) => tables
             .conversations
-            .get_mut_or(&id, || Conversation::direct(&send.sender, other, tables.cell.first_lineage(id)))?,
+            .get_mut_or(&id, || Conversation::direct(sender, other, tables.cell.first_lineage(id)))?,
         Recipient::Conversation(_) => expect_row(tables.conversations.get_mut(&id)?, "conversation")?,
     };
-    let outsider = outsider_index(id, author).filter(|_| conversation.index_of(&send.sender).is_none());
-    let index = outsider.unwrap_or_else(|| conversation.index_or_insert(&send.sender));
+    let outsider = outsider_index(id, author).filter(|_| conversation.index_of(sender).is_none());
+    let index = outsider.unwrap_or_else(|| conversation.index_or_insert(sender));
     let prev = conversation.eseq;
     let (cseq, eseq) = (conversation.head.next(), prev.next());
     (conversation.head, conversation.eseq) = (cseq, eseq);
@@ -267,7 +278,7 @@ fn store(
     let mut flags = MessageFlags { system: author == Author::System, ..MessageFlags::default() };
     flags.change_extras(|none| *none = extras);
     let exp = conversation.ttl.map(|ttl| ts.plus(ttl.as_duration()));
-    let message = Message { exp, flags, ..message(send, body, cseq, eseq, ts) };
+    let message = Message { exp, flags, ..message(sender, send, body, cseq, eseq, ts) };
     let (lineage, has_rules) = (conversation.lineage, conversation.uses.rules);
     let key = MessageBlockKey::of(id, cseq);
     let to = (key, key.block, MessageBlockKey::begins_with(cseq));
@@ -282,20 +293,18 @@ fn store(
     if message.flags.extras().is_streaming {
         super::stream::open(tables, (id, cseq))?;
     }
-    if has_rules && author == Author::Client && tables.slow_ms(id, &send.sender)? > 0 {
-        tables
-            .conduct
-            .get_mut_or(&ConductKey { conversation: id, member: send.sender.key() }, Conduct::default)?
-            .sent_at = ts;
+    if has_rules && author == Author::Client && tables.slow_ms(id, sender)? > 0 {
+        tables.conduct.get_mut_or(&ConductKey { conversation: id, member: sender.key() }, Conduct::default)?.sent_at =
+            ts;
     }
     Ok(Stored { message, lineage, prev })
 }
 
-fn message(send: &SendMessage, body: &Body, cseq: Cseq, eseq: Eseq, ts: Timestamp) -> Message {
+fn message(sender: &UserId, send: &SendMessage, body: &Body, cseq: Cseq, eseq: Eseq, ts: Timestamp) -> Message {
     Message {
         cseq,
         eseq,
-        sender: send.sender.clone(),
+        sender: sender.clone(),
         mid: Some(send.mid),
         ts,
         body: Some(body.clone()),
@@ -321,7 +330,7 @@ fn fan_out(tables: &mut Tables, effects: &mut Vec<Effect>, id: ConversationId, s
 }
 
 /// Hashes everything that the sender chose.
-fn body_hash(SendRequest { send, author, files }: SendRequest<'_>) -> BodyHash {
+fn body_hash(SendRequest { send, author, .. }: SendRequest<'_>) -> BodyHash {
     let mut hasher = Sha256::new_with_prefix(send.body.as_bytes());
     if let Some(re) = send.re {
         hasher.update(re.get().to_be_bytes());
@@ -330,7 +339,7 @@ fn body_hash(SendRequest { send, author, files }: SendRequest<'_>) -> BodyHash {
         // No JSON text has this byte.
         hasher.update([0xff]);
     }
-    for file in files {
+    for file in &send.files {
         // Nor does it have this one.
         hasher.update([0xfe]);
         hasher.update(file.to_bytes());

@@ -3,10 +3,12 @@
 
 use std::sync::Arc;
 
+use cell_types::UserId;
+
 use super::announce::{managed_by, write_rejection};
 use super::log::push_event;
 use crate::command::mailbox::fan_out::{NewEvent, deliver_to_all};
-use crate::record::SetTimer;
+use crate::record::{Actor, SetTimer};
 use crate::row::Event;
 use crate::stored::{MailboxEntry, MailboxKind};
 use crate::tables::{Tables, expect_row};
@@ -16,31 +18,32 @@ use crate::{Effect, Error, Reply};
 pub(in crate::command) fn set_timer(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
+    by: &UserId,
     set: &SetTimer,
 ) -> Result<Reply, Error> {
     let id = set.conversation;
-    let ttl = match managed_by(tables, &set.by, id)? {
+    let ttl = match managed_by(tables, &Actor::User(by.clone()), id)? {
         Ok((conversation, _)) => conversation.ttl,
         Err(rejection) => return Ok(Reply::Rejected(rejection)),
     };
     if ttl == set.ttl {
         return Ok(Reply::Done);
     }
-    if let Some(rejection) = write_rejection(tables, &set.by, id)? {
+    if let Some(rejection) = write_rejection(tables, by, id)? {
         return Ok(Reply::Rejected(rejection));
     }
-    record(tables, effects, set)?;
+    record(tables, effects, by, set)?;
     Ok(Reply::Done)
 }
 
-fn record(tables: &mut Tables, effects: &mut Vec<Effect>, set: &SetTimer) -> Result<(), Error> {
+fn record(tables: &mut Tables, effects: &mut Vec<Effect>, user: &UserId, set: &SetTimer) -> Result<(), Error> {
     let (id, ttl, ts) = (set.conversation, set.ttl, tables.position.log_time);
     let conversation = expect_row(tables.conversations.get_mut(&id)?, "conversation")?;
     let (prev, eseq, lineage) = (conversation.eseq, conversation.eseq.next(), conversation.lineage);
     (conversation.eseq, conversation.ttl) = (eseq, ttl);
-    let by = u32::try_from(conversation.index_or_insert(&set.by)).expect("a conversation has fewer members");
+    let by = u32::try_from(conversation.index_or_insert(user)).expect("a conversation has fewer members");
     push_event(tables, id, eseq, Event::Timer { ttl, by, ts })?;
-    let kind = MailboxKind::Timer { conversation: id, ttl, by: set.by.clone(), ts };
+    let kind = MailboxKind::Timer { conversation: id, ttl, by: user.clone(), ts };
     let entry = &Arc::new(MailboxEntry { at: ts, kind });
     deliver_to_all(tables, effects, &NewEvent { conversation: id, lineage, eseq, entry }, prev)
 }
@@ -53,11 +56,11 @@ mod tests {
 
     use super::*;
     use crate::Rejection;
-    use crate::record::MakeGroup;
+    use crate::record::*;
     use crate::tests::test_cell::*;
 
-    fn set(by: &str, conversation: ConversationId, millis: u64) -> SetTimer {
-        SetTimer { by: user(by), conversation, ttl: Ttl::try_from(millis).ok() }
+    fn set(by: &str, conversation: ConversationId, millis: u64) -> Change {
+        client(user(by), SetTimer::new(conversation, Ttl::try_from(millis).ok()))
     }
 
     #[test]
@@ -84,7 +87,7 @@ mod tests {
     fn a_blocked_user_cannot_set_the_timer() {
         let mut cell = TestCell::new();
         cell.send("bob", "alice", "hello");
-        cell.apply(crate::record::Block { by: user("alice"), user: user("bob"), on: true });
+        cell.apply(client(user("alice"), Block::new(user("bob"), true)));
         assert_eq!(cell.apply(set("bob", direct("alice", "bob"), 5_000)), rejected(Rejection::Blocked));
     }
 
@@ -114,7 +117,7 @@ mod tests {
     fn in_a_group_admins_set_the_timer_and_later_members_see_it() {
         let mut cell = TestCell::new();
         let (maker, mid, history) = (user("alice"), MessageId::from_u128(1), GroupHistory::Join);
-        let make = MakeGroup { creator: maker, mid, name: "trip".to_owned(), history, users: vec![user("bob")] };
+        let make = client(maker, MakeGroup::new(mid, "trip".to_owned(), history, vec![user("bob")]));
         let Reply::Created { conversation: id } = cell.apply(make) else { panic!() };
         assert_eq!(cell.apply(set("bob", id, 60_000)), rejected(Rejection::RoleForbids));
         assert_eq!(cell.apply(set("alice", id, 60_000)), Reply::Done);

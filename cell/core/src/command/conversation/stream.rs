@@ -1,11 +1,12 @@
 //! The stored side of a streamed message. Its pieces never enter the log: only its placeholder and its final body do.
 
-use cell_types::{Body, ConversationId, Cseq, Eseq};
+use cell_types::{ConversationId, Cseq, Eseq};
 
 use super::amend::record;
 use super::publish::note_change;
 use crate::Error;
 use crate::effect::Effect;
+use crate::record::EndStream;
 use crate::reply::Reply;
 use crate::row::{Catalog, CatalogKey, Changed, GroupDetails, GroupDetailsKey};
 use crate::store::Entity;
@@ -33,14 +34,13 @@ pub(super) fn close(tables: &mut Tables, (id, cseq): (ConversationId, Cseq), edi
     tables.set_cataloged(key((id, cseq)), false)
 }
 
-pub(super) fn end_stream(
+pub(in crate::command) fn end_stream(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
-    (id, cseq): (ConversationId, Cseq),
-    body: Option<&Body>,
+    &EndStream { conversation: id, cseq, ref body, .. }: &EndStream,
 ) -> Result<Reply, Error> {
     let open = tables.message_with_body(id, cseq)?.filter(|message| message.flags.extras().is_streaming);
-    match open.and_then(|message| body.or(message.body.as_ref()).cloned()) {
+    match open.and_then(|message| body.as_ref().or(message.body.as_ref()).cloned()) {
         Some(body) => drop(record(tables, effects, (id, cseq), Amendment::Edited(body))?),
         None => close(tables, (id, cseq), None)?,
     }

@@ -10,11 +10,10 @@ use cell_types::{ConversationId, Eseq, Level, MemberChange, MemberRole, MessageI
 use sha2::{Digest, Sha256};
 
 use super::recall::recall_undelivered;
-use crate::command::conversation::backend::Actor;
 use crate::command::conversation::log::push_event;
 use crate::command::mailbox::fan_out::{NewEvent, adds_to_backlog, deliver_to_group, is_large, lacks_room};
-use crate::record::ChangeMembers;
-use crate::row::{Change, ChangeKey, Event, Group, GroupDetails, GroupDetailsKey, GroupKey, RequestRecord};
+use crate::record::{Actor, ChangeMembers};
+use crate::row::{ChangeKey, Event, Group, GroupDetails, GroupDetailsKey, GroupKey, MemberEvent, RequestRecord};
 use crate::stored::{MailboxEntry, MailboxKind};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Rejection, Reply};
@@ -39,30 +38,32 @@ pub const ACCEPTED_FOR_MS: u64 = 60_000;
 /// The capacity that is reserved for each accepted change with outstanding parts. No change names more users.
 const RESERVED_PER_CHANGE: usize = 256;
 
+/// Who changes the members.
+#[derive(Clone, Copy)]
+pub(super) struct Requester<'a> {
+    pub(super) by: &'a UserId,
+    /// It has the rights of `by`. Otherwise it has an owner's, also in a group without one.
+    pub(super) is_member: bool,
+}
+
+impl<'a> Requester<'a> {
+    /// A user who is made to leave does so as a member.
+    fn of(actor: &'a Actor, change: &'a ChangeMembers) -> Option<Self> {
+        let is_member = actor.is_client() || change.change == MemberChange::Leave;
+        Some(Self { by: change.requester(actor)?, is_member })
+    }
+}
+
 /// A change that has no effect, such as adding a current member, creates no event.
 pub(in crate::command) fn change_members(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
+    actor: &Actor,
     change: &ChangeMembers,
-    left_out: &[UserId],
 ) -> Result<Reply, Error> {
-    change_members_as(tables, effects, change, left_out, Actor::Client)
-}
-
-/// The backend has an owner's rights, also in a group without one.
-pub(in crate::command) fn change_members_as(
-    tables: &mut Tables,
-    effects: &mut Vec<Effect>,
-    change: &ChangeMembers,
-    left_out: &[UserId],
-    actor: Actor,
-) -> Result<Reply, Error> {
-    let id = change.conversation;
-    if let Err(rejection) = tables.check_owner(id.home()) {
-        return Ok(Reply::Rejected(rejection));
-    }
-    let (request, now) = (RequestHash::of(change), tables.position.log_time);
-    let is_accepted = match decide(tables, change, actor)? {
+    let Some(requester) = Requester::of(actor, change) else { return Ok(Reply::Done) };
+    let (id, request, now) = (change.conversation, RequestHash::of(requester.by, change), tables.position.log_time);
+    let is_accepted = match decide(tables, actor, change)? {
         Decision::Reply(reply) => {
             if change.part > 0 && reply == Reply::Rejected(Rejection::MidReuse) {
                 // Cancels the change. Otherwise its sender could hold back the remaining parts until after losing the
@@ -95,10 +96,9 @@ pub(in crate::command) fn change_members_as(
         group.remember(part_of(mid, change.part), request.part(change.part));
     }
     // The requester was a member at the first part, and must not rejoin through a later one.
-    let adds_itself =
-        |user: &UserId| actor == Actor::Client && change.change == MemberChange::Add && *user == change.by;
-    for user in change.part_users().iter().filter(|user| !adds_itself(user) && !left_out.contains(user)) {
-        apply(tables, effects, change, user, actor)?;
+    let adds_itself = |user: &UserId| requester.is_member && change.change == MemberChange::Add && user == requester.by;
+    for user in change.part_users().iter().filter(|user| !adds_itself(user) && !change.left_out.contains(user)) {
+        apply(tables, effects, requester, change, user)?;
     }
     Ok(Reply::Done)
 }
@@ -113,14 +113,20 @@ pub(in crate::command) enum Decision {
     New,
 }
 
-pub(in crate::command) fn decide(tables: &Tables, change: &ChangeMembers, actor: Actor) -> Result<Decision, Error> {
+pub(in crate::command) fn decide(tables: &Tables, actor: &Actor, change: &ChangeMembers) -> Result<Decision, Error> {
     let id = change.conversation;
-    let Some(group) = tables.groups.get(&GroupKey(id))? else {
+    let Some((group, requester)) = tables.groups.get(&GroupKey(id))?.zip(Requester::of(actor, change)) else {
         return Ok(Decision::Reply(Reply::Rejected(Rejection::NoSuchConversation)));
     };
+    if let Some(user) = actor.client().filter(|_| change.change == MemberChange::Leave)
+        && tables.visible(user, id)?.is_some()
+        && !tables.rules(id)?.leave
+    {
+        return Ok(Decision::Reply(Reply::Rejected(Rejection::Denied("members may not leave this group"))));
+    }
     // Checks that the recorded request is this exact part, because a client may use the derived ID of a later part as
     // its `mid`.
-    let request = RequestHash::of(change);
+    let request = RequestHash::of(requester.by, change);
     let known =
         |part| change.mid.and_then(|mid| group.change(part_of(mid, part))).map(|before| before == request.part(part));
     // A retry gets the same reply, whatever has changed since. A part counts as applied if a later one is.
@@ -128,7 +134,7 @@ pub(in crate::command) fn decide(tables: &Tables, change: &ChangeMembers, actor:
         return Ok(Decision::Reply(if is_same { Reply::Done } else { Reply::Rejected(Rejection::MidReuse) }));
     }
     if change.change == MemberChange::Leave
-        && tables.departure(id, &group, change.by.key())? == Some(MemberChange::Leave)
+        && tables.departure(id, &group, requester.by.key())? == Some(MemberChange::Leave)
     {
         // The user has already left, so this is a retry.
         return Ok(Decision::Reply(Reply::Done));
@@ -137,7 +143,7 @@ pub(in crate::command) fn decide(tables: &Tables, change: &ChangeMembers, actor:
     if change.part > 0 && group.change(request.whole()).is_some_and(|whole| is_in_progress(whole, now)) {
         return Ok(Decision::Accepted);
     }
-    let checked = match check(&group, (change, actor), tables.rules(id)?.add, tables.level()) {
+    let checked = match check(&group, requester, change, tables.rules(id)?.add, tables.level()) {
         Ok(()) if change.change == MemberChange::Add => check_room(tables, &group, change)?,
         other => other,
     };
@@ -168,8 +174,8 @@ fn exceeds_backlog(tables: &Tables, group: &Group, change: &ChangeMembers) -> Re
 struct RequestHash(Sha256);
 
 impl RequestHash {
-    fn of(change: &ChangeMembers) -> Self {
-        let whole = (change.conversation, change.mid, &change.by, change.change, &change.users);
+    fn of(by: &UserId, change: &ChangeMembers) -> Self {
+        let whole = (change.conversation, change.mid, by, change.change, &change.users);
         // An absent role adds no bytes, because groups store hashes that were computed without the role field.
         let whole = change.role.map_or_else(|| postcard::to_vec(&whole), |role| postcard::to_vec(&(whole, role)));
         Self(Sha256::new_with_prefix(whole.expect("writing to memory cannot fail")))
@@ -221,21 +227,18 @@ pub(super) fn check_room(tables: &Tables, group: &Group, add: &ChangeMembers) ->
 /// Checks the requester's permissions, for the users of all parts.
 fn check(
     group: &Group,
-    (change, actor): (&ChangeMembers, Actor),
+    Requester { by, is_member }: Requester<'_>,
+    change: &ChangeMembers,
     adders: Adders,
     level: Level,
 ) -> Result<(), Rejection> {
-    let actor_role = match actor {
-        Actor::Client => group.member(change.by.key()).ok_or(Rejection::NoSuchConversation)?.role,
-        Actor::Backend => MemberRole::Owner,
-    };
+    let actor_role =
+        if is_member { group.member(by.key()).ok_or(Rejection::NoSuchConversation)?.role } else { MemberRole::Owner };
     let role_of = |user: &UserId| group.member(user.key()).map(|member| member.role);
     match change.change {
         MemberChange::Leave => Ok(()),
         MemberChange::Add => match adders {
-            Adders::Nobody if actor == Actor::Client => {
-                Err(Rejection::Denied("only the application can add members to this group"))
-            }
+            Adders::Nobody if is_member => Err(Rejection::Denied("only the application can add members to this group")),
             Adders::Admin if actor_role < MemberRole::Admin => Err(Rejection::RoleForbids),
             _ => Ok(()),
         },
@@ -250,13 +253,12 @@ fn check(
                 MemberRole::Member | MemberRole::Admin => true,
                 MemberRole::Owner => level >= Level::PINS && change.users.len() == 1,
             });
-            let is_own = match actor {
-                Actor::Client => change.users.contains(&change.by),
+            let is_own = if is_member {
+                change.users.contains(by)
+            } else {
                 // A group loses its owner only to another member.
-                Actor::Backend => {
-                    change.role != Some(MemberRole::Owner)
-                        && group.owner().is_some_and(|owner| change.users.contains(owner))
-                }
+                change.role != Some(MemberRole::Owner)
+                    && group.owner().is_some_and(|owner| change.users.contains(owner))
             };
             match (is_known, actor_role == MemberRole::Owner && gives_a_role && !is_own) {
                 (false, _) => Err(Rejection::NoSuchMember),
@@ -270,9 +272,9 @@ fn check(
 pub(super) fn apply(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
+    Requester { by, is_member }: Requester<'_>,
     change: &ChangeMembers,
     user: &UserId,
-    actor: Actor,
 ) -> Result<(), Error> {
     let id = change.conversation;
     let (eseq, head) = {
@@ -285,14 +287,14 @@ pub(super) fn apply(
         bring_back(tables, id, key)?;
     }
     let group = expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?;
-    let requester = if actor == Actor::Client { Some(change.by.clone()) } else { group.owner().cloned() };
+    let requester = if is_member { Some(by.clone()) } else { group.owner().cloned() };
     // A second member whose role changes as a result.
     let mut consequence = None;
     let role = match change.change {
         MemberChange::Add if is_planted(Planted::FormerMemberStaysOut) && group.known(key).is_some() => return Ok(()),
         MemberChange::Add => {
             // All members may have left since the first part.
-            let inherits = actor == Actor::Client && *user != change.by && group.present().next().is_none();
+            let inherits = is_member && user != by && group.present().next().is_none();
             let role = if inherits { MemberRole::Owner } else { MemberRole::Member };
             if !group.add(user, role, (eseq, head)) {
                 return Ok(());
@@ -334,13 +336,13 @@ pub(super) fn apply(
         }
     }
     let (kind, by, ts) = (change.change, requester.unwrap_or_else(|| user.clone()), tables.position.log_time);
-    record(tables, effects, id, Change { user: user.clone(), change: kind, role, by, ts })?;
+    record(tables, effects, id, MemberEvent { user: user.clone(), change: kind, role, by, ts })?;
     if let Some((user, role, by)) = consequence {
         let group = expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?;
         if let Some(member) = group.member_mut(user.key()) {
             member.role = role;
         }
-        record(tables, effects, id, Change { user, change: MemberChange::Role, role: Some(role), by, ts })?;
+        record(tables, effects, id, MemberEvent { user, change: MemberChange::Role, role: Some(role), by, ts })?;
     }
     Ok(())
 }
@@ -353,7 +355,12 @@ fn next_owner(group: &Group) -> Option<UserId> {
 }
 
 /// Assigns the change its event number, and delivers it to the affected members.
-fn record(tables: &mut Tables, effects: &mut Vec<Effect>, id: ConversationId, change: Change) -> Result<(), Error> {
+fn record(
+    tables: &mut Tables,
+    effects: &mut Vec<Effect>,
+    id: ConversationId,
+    change: MemberEvent,
+) -> Result<(), Error> {
     let conversation = expect_row(tables.conversations.get_mut(&id)?, "conversation")?;
     let eseq = conversation.eseq.next();
     conversation.eseq = eseq;
@@ -366,8 +373,8 @@ fn record(tables: &mut Tables, effects: &mut Vec<Effect>, id: ConversationId, ch
     deliver_to_group(tables, effects, &NewEvent { conversation: id, lineage, eseq, entry }, &group, Some(concerned))
 }
 
-pub(crate) fn mailbox_kind(conversation: ConversationId, change: &Change) -> MailboxKind {
-    let Change { user, change, role, by, ts } = change.clone();
+pub(crate) fn mailbox_kind(conversation: ConversationId, change: &MemberEvent) -> MailboxKind {
+    let MemberEvent { user, change, role, by, ts } = change.clone();
     MailboxKind::Member { conversation, user, change, role, by, ts }
 }
 

@@ -18,6 +18,7 @@ use crate::command::mailbox::delivery::Addressee;
 use crate::command::mailbox::fan_out::{NewEvent, deliver_to, introduction_now};
 use crate::command::mailbox::{details, list, withdrawn};
 use crate::command::removal::budget::Budget;
+use crate::record::DeleteGroup;
 use crate::row::{
     Deletion, Event, EventBlockKey, GroupDetails, GroupDetailsKey, GroupKey, GroupViewKey, HeadBroadcast,
     HeadBroadcastKey, MemberKey, MessageBlockKey, RestrictionsKey,
@@ -34,8 +35,7 @@ const BLOCKS_MAX: u32 = 256;
 pub(in crate::command) fn delete_group(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
-    id: ConversationId,
-    mid: MessageId,
+    &DeleteGroup { conversation: id, mid, .. }: &DeleteGroup,
 ) -> Result<Reply, Error> {
     let event = Event::Deleted { by: tables.owner_of(id)?, ts: tables.position.log_time };
     let eseq = append_event(tables, id, event)?;

@@ -1,86 +1,77 @@
-//! Changing a group's name and labels.
+//! Changes a group's name and labels.
 //!
 //! Below level 7, the data travels with the group's introduction, to mailboxes that may lack it. Then it is one of the details.
 
 use cell_types::Attributes;
-use cell_types::{ConversationId, Eseq, Level, MessageId, Notice, UserId, UserKey};
-use serde::Serialize;
-use xxhash_rust::xxh3::xxh3_64;
+use cell_types::{ConversationId, ConversationKind, Eseq, Level, Notice, UserKey};
 
-use crate::command::conversation::announce::full_backlog;
-use crate::command::conversation::labels::{announce_labels, changed, store_attributes};
+use crate::command::conversation::announce::{full_backlog, managed_by};
+use crate::command::conversation::labels::{announce_labels, changed, store_attributes, update_direct};
 use crate::command::conversation::log::{append_event, deliver_newest};
 use crate::command::conversation::publish::note_change;
-use crate::record::{DataChange, UpdateGroup};
+use crate::command::once::hash;
+use crate::record::{Actor, Update};
 use crate::row::{
-    Changed, Conversation, Event, Group, GroupDetails, GroupDetailsKey, GroupKey, GroupMember, GroupUpdate,
-    GroupUpdateKey, GroupViewKey, RequestRecord,
+    Changed, Conversation, Event, GroupDetails, GroupDetailsKey, GroupKey, GroupMember, GroupUpdate, GroupUpdateKey,
+    GroupViewKey, RequestRecord,
 };
 use crate::stored::MailboxKind;
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Rejection, Reply};
 
-pub(in crate::command) fn update_group(
+pub(in crate::command) fn update(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
-    update: &UpdateGroup,
-    attributes: &Attributes,
+    actor: &Actor,
+    update: &Update,
 ) -> Result<Reply, Error> {
-    let id = update.conversation;
-    let request = if *attributes == Attributes::default() {
-        Request::of(update.mid, update)
-    } else {
-        Request::of(update.mid, &(update, attributes))
-    };
-    let group = expect_row(tables.group(id)?, "group")?;
-    if let Some(reply) = request.earlier_answer(&group) {
+    if update.conversation.kind() == ConversationKind::Direct && !actor.is_client() {
+        return update_direct(tables, effects, update);
+    }
+    if let Some(reply) = earlier_answer_or_refusal(tables, actor, update)? {
         return Ok(reply);
     }
-    let owner = group.owner().cloned();
-    drop(group);
-    record(tables, effects, id, request, Fields { name: update.name.as_deref(), data: &update.data, attributes }, owner)
+    record(tables, effects, actor, update)
 }
 
-/// A change that a group deduplicates by its `mid`.
-#[derive(Clone, Copy)]
-pub(super) struct Request {
-    mid: MessageId,
-    hash: RequestRecord,
-}
-
-impl Request {
-    pub(super) fn of(mid: MessageId, command: &impl Serialize) -> Self {
-        let bytes = postcard::to_vec(command).expect("writing to memory cannot fail");
-        Self { mid, hash: RequestRecord::done(xxh3_64(&bytes)) }
+/// `None` if the group would be updated.
+pub(in crate::command) fn earlier_answer_or_refusal(
+    tables: &Tables,
+    actor: &Actor,
+    update: &Update,
+) -> Result<Option<Reply>, Error> {
+    let Some(group) = tables.groups.get(&GroupKey(update.conversation))? else {
+        return Ok(Some(Reply::Rejected(Rejection::NoSuchConversation)));
+    };
+    // Before the other checks: a retry gets the first answer, even if its sender has lost the role since.
+    if let Some(earlier) = group.change(update.mid) {
+        return Ok(Some(if earlier == request(actor, update) {
+            Reply::Done
+        } else {
+            Reply::Rejected(Rejection::MidReuse)
+        }));
     }
-
-    pub(super) fn earlier_answer(self, group: &Group) -> Option<Reply> {
-        let earlier = group.change(self.mid)?;
-        Some(if earlier == self.hash { Reply::Done } else { Reply::Rejected(Rejection::MidReuse) })
-    }
+    Ok(managed_by(tables, actor, update.conversation)?.err().map(Reply::Rejected))
 }
 
-/// The new values. `None` keeps one.
-pub(super) struct Fields<'a> {
-    pub(super) name: Option<&'a str>,
-    pub(super) data: &'a DataChange,
-    pub(super) attributes: &'a Attributes,
+/// What a group remembers of an update with its `mid`. The input of an existing arm never changes.
+fn request(actor: &Actor, Update { conversation, mid, name, data, attributes, .. }: &Update) -> RequestRecord {
+    RequestRecord::done(match (actor.client(), name) {
+        (Some(user), Some(name)) => hash(&(user, conversation, mid, name)),
+        _ if *attributes == Attributes::default() => hash(&(conversation, mid, name, data)),
+        _ => hash(&(conversation, mid, name, data, attributes)),
+    })
 }
 
 /// Creates one event for the name and the data, and one for the labels, as far as they change. Clients receive only a new name.
-pub(super) fn record(
-    tables: &mut Tables,
-    effects: &mut Vec<Effect>,
-    id: ConversationId,
-    request: Request,
-    Fields { name, data, attributes }: Fields<'_>,
-    by: Option<UserId>,
-) -> Result<Reply, Error> {
+fn record(tables: &mut Tables, effects: &mut Vec<Effect>, actor: &Actor, update: &Update) -> Result<Reply, Error> {
+    let Update { conversation: id, mid, ref name, ref data, ref attributes, .. } = *update;
+    let by = tables.named(actor, id)?;
     let old_name = expect_row(tables.group(id)?, "group")?.name.clone();
     let old = tables.home_labels(id)?;
     let (labels, data) = (changed(id, old.clone(), attributes), data.apply(old.data.as_ref()));
     let (has_new_attributes, old_data) = (labels != old, old.data);
-    let name = name.unwrap_or(&old_name).to_owned();
+    let name = name.as_ref().unwrap_or(&old_name).clone();
     let (is_renamed, has_new_data) = (name != old_name, data != old_data);
     if (is_renamed || has_new_data || has_new_attributes)
         && let Some(rejection) = full_backlog(tables, id)?
@@ -88,7 +79,7 @@ pub(super) fn record(
         return Ok(Reply::Rejected(rejection));
     }
     let group = expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?;
-    group.remember(request.mid, request.hash);
+    group.remember(mid, request(actor, update));
     group.name.clone_from(&name);
     let is_large = group.is_large;
     if has_new_attributes {

@@ -254,7 +254,7 @@ mod tests {
 
     use super::*;
 
-    use crate::record::{Amend, AmendKind};
+    use crate::record::*;
     use crate::tests::test_cell::*;
 
     #[test]
@@ -264,7 +264,7 @@ mod tests {
         let mut searched = Vec::new();
         for cseq in (1..=200).map(Cseq::new) {
             cell.send_to_group(conversation, "alice", "spam");
-            cell.apply(Amend { by: user("alice"), conversation, cseq, change: AmendKind::Delete });
+            cell.apply(client(user("alice"), Amend::new(conversation, cseq, AmendKind::Delete)));
             let row = |n| cell.state.tables.users.get(&user(&format!("u{n}")).key()).unwrap().unwrap();
             searched.push((1..50).filter(|n| row(*n).withdrawn.is_empty()).count());
         }
@@ -299,7 +299,7 @@ mod tests {
 
     fn delete(cell: &mut TestCell, cseq: u64) {
         let (conversation, cseq) = (direct("alice", "bob"), Cseq::new(cseq));
-        cell.apply(Amend { by: user("alice"), conversation, cseq, change: AmendKind::Delete });
+        cell.apply(client(user("alice"), Amend::new(conversation, cseq, AmendKind::Delete)));
     }
 
     #[test]

@@ -12,7 +12,7 @@ use crate::command::group::change_members::change_members;
 use crate::command::group::recall::last_in_full;
 use crate::command::mailbox::fan_out::adds_to_backlog;
 use crate::command::user::member_settings::{change, sync};
-use crate::record::{ChangeMembers, EraseConversation, ErasedUpto};
+use crate::record::{Actor, ChangeMembers, EraseConversation, ErasedUpto};
 use crate::reply::Erased;
 use crate::row::{ChangeKey, MentionedKey, OutsiderKey, RequestsKey};
 use crate::row::{Erasing, GroupKey, MemberSettingsKey, MessageBlock, MessageBlockKey};
@@ -34,7 +34,7 @@ const CHANGES_MAX: usize = 64;
 
 /// What an erasure does with a sealed block.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::command) enum Sealed {
+enum Sealed {
     Thaw,
     /// It leaves an [`Erasing`], and discards the user's files.
     Hide,
@@ -48,13 +48,9 @@ pub(in crate::command) fn erase_conversation(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
     erase: &EraseConversation,
-    before: Option<Timestamp>,
-    sealed: Sealed,
 ) -> Result<Reply, Error> {
-    let EraseConversation { user, conversation: id, after } = erase;
-    if let Err(rejection) = tables.check_owner(id.home()) {
-        return Ok(Reply::Rejected(rejection));
-    }
+    let EraseConversation { user, conversation: id, after, .. } = erase;
+    let (before, sealed) = (erase.before, if erase.hides_sealed { Sealed::Hide } else { Sealed::Thaw });
     let mut erased = Erased { next: None, messages: 0, reactions: 0, upto: ErasedUpto::default() };
     // A recovery may have lost the conversation.
     let Some(conversation) = tables.conversations.get(id)? else { return Ok(Reply::Erased(erased)) };
@@ -261,14 +257,8 @@ fn leave(
         tables.outsiders.remove(&outsider);
     }
     if tables.group(id)?.is_some_and(|group| group.member(key).is_some()) {
-        let (by, users) = (user.clone(), vec![user.clone()]);
-        let change = MemberChange::Leave;
-        change_members(
-            tables,
-            effects,
-            &ChangeMembers { by, conversation: id, mid: None, change, users, part: 0, role: None },
-            &[],
-        )?;
+        let leave = ChangeMembers::new(id, None, MemberChange::Leave, vec![user.clone()]);
+        change_members(tables, effects, &Actor::Administrator, &leave)?;
     }
     clear_settings(tables, effects, id, user)?;
     tables.discard_unattached(id, user)?;

@@ -6,7 +6,8 @@ use cell_types::{Level, Timestamp};
 use super::budget::Budget;
 use crate::command::mailbox::{details, list};
 use crate::command::user::account::set_profile;
-use crate::record::{EraseUser, ForgetConversation};
+use crate::fences::Fence;
+use crate::record::{EraseUser, FenceUser, ForgetConversation};
 use crate::row::{
     DeliveredReceiptKey, GroupViewKey, MailboxBlockKey, Member, MemberKey, OwnReadKey, OwnRequestsKey, PushKey,
     SettingsView, SettingsViewKey,
@@ -19,16 +20,19 @@ use crate::{Effect, Error, Reply};
 /// Rows removed per command, at about five microseconds each. Sweeps remove the rest if the command is not repeated.
 const ROWS_MAX: u32 = 1_000;
 
+pub(in crate::command) fn fence(tables: &mut Tables, effects: &mut Vec<Effect>, fence: &FenceUser) -> Reply {
+    tables.fences.set(&Fence(fence.user.key(), fence.before), true);
+    effects.push(Effect::CellChanged);
+    Reply::Done
+}
+
 /// Erases the user's side of a conversation. Keeps only the position, so that old events are not delivered again.
 pub(in crate::command) fn forget_conversation(
     tables: &mut Tables,
     forget: &ForgetConversation,
 ) -> Result<Reply, Error> {
-    let ForgetConversation { user, conversation, upto } = forget;
+    let ForgetConversation { user, conversation, upto, .. } = forget;
     let key = user.key();
-    if let Err(rejection) = tables.check_owner(key.placement) {
-        return Ok(Reply::Rejected(rejection));
-    }
     // Every user with a member row must have a user row.
     tables.user_mut(key, user)?;
     let at = MemberKey { user: key, conversation: *conversation };
@@ -59,18 +63,14 @@ pub(in crate::command) fn forget_conversation(
 /// Empties the mailbox and the profile, and forgets the devices. The row stays, with its revocations and a new `ep`
 /// that invalidates all earlier cursors. A ban stays too, or a user could lift it by requesting an erasure.
 ///
-/// The repetition of an erasure that `ended` earlier empties only the mailbox of the ID's next owner, whose devices
+/// The repetition of an erasure that ended earlier empties only the mailbox of the ID's next owner, whose devices
 /// load a snapshot.
 pub(in crate::command) fn erase_user(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
     erase: &EraseUser,
-    ended: Option<Timestamp>,
 ) -> Result<Reply, Error> {
-    let key = erase.user.key();
-    if let Err(rejection) = tables.check_owner(key.placement) {
-        return Ok(Reply::Rejected(rejection));
-    }
+    let (key, ended) = (erase.user.key(), erase.before);
     let is_new = record(tables, &erase.user, ended)?;
     // A restore has repeated the revocation, which removes the old registrations.
     if ended.is_none() {

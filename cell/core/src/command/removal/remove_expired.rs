@@ -129,7 +129,7 @@ mod tests {
     use cell_types::{Cseq, Eseq, MessageId, Ttl};
 
     use super::*;
-    use crate::record::{Amend, AmendKind, SetTimer};
+    use crate::record::*;
     use crate::tests::test_cell::*;
     use crate::view::{HistoryPage, SessionStart};
     use crate::{Command, Rejection};
@@ -146,7 +146,7 @@ mod tests {
 
     fn set(cell: &mut TestCell, seconds: u64) {
         let conversation = direct("alice", "bob");
-        cell.apply(SetTimer { by: user("bob"), conversation, ttl: Ttl::try_from(seconds * 1_000).ok() });
+        cell.apply(client(user("bob"), SetTimer::new(conversation, Ttl::try_from(seconds * 1_000).ok())));
     }
 
     /// Everything that Bob can read of the conversation, through any query.
@@ -231,10 +231,10 @@ mod tests {
     fn a_retried_send_is_deduplicated_after_the_message_has_expired() {
         let mut cell = timed(5);
         let send = cell.message("alice", "bob", "secret");
-        cell.apply(Command::Send(send.clone()));
+        cell.apply(Command::from(send.clone()));
         for _ in 0..2 {
             cell.wait(SECOND * 5);
-            assert_eq!(sent_again(2), cell.apply(Command::Send(send.clone())));
+            assert_eq!(sent_again(2), cell.apply(Command::from(send.clone())));
             cell.apply(Command::RemoveExpired);
         }
     }
@@ -246,7 +246,7 @@ mod tests {
         cell.wait(SECOND * 4);
         let edit = |mid: u128, text: &str| {
             let change = AmendKind::Edit { mid: MessageId::from_u128(mid), body: body(text) };
-            Amend { by: user("alice"), conversation: direct("alice", "bob"), cseq: Cseq::new(2), change }
+            client(user("alice"), Amend::new(direct("alice", "bob"), Cseq::new(2), change))
         };
         assert_eq!(cell.apply(edit(7, "secret")), Reply::Amended { revision: 1 });
         cell.wait(SECOND);

@@ -154,7 +154,6 @@ fn forget(
 mod tests {
     use cell_types::Cseq;
 
-    use crate::record::SendMessage;
     use crate::stored::Setting;
     use crate::tests::test_cell::*;
     use crate::{Command, Reply};
@@ -167,15 +166,15 @@ mod tests {
     fn a_message_id_is_remembered_for_thirty_five_days() {
         let mut cell = TestCell::new();
         let send = cell.message("alice", "bob", "hello");
-        cell.apply(Command::Send(send.clone()));
+        cell.apply(Command::from(send.clone()));
         cell.wait(DAY * 34);
         cell.sweep();
-        assert_eq!(sent_again(1), cell.apply(Command::Send(send.clone())));
+        assert_eq!(sent_again(1), cell.apply(Command::from(send.clone())));
         cell.wait(DAY * 2);
-        assert_eq!(sent_again(1), cell.apply(Command::Send(send.clone())), "only a sweep forgets");
+        assert_eq!(sent_again(1), cell.apply(Command::from(send.clone())), "only a sweep forgets");
         cell.sweep();
         assert_eq!(remembered(&cell), 0);
-        assert_eq!(sent(2), cell.apply(Command::Send(send)));
+        assert_eq!(sent(2), cell.apply(Command::from(send)));
     }
 
     #[test]
@@ -183,17 +182,16 @@ mod tests {
         let mut cell = TestCell::new();
         assert_eq!(cell.set(Setting::DedupeKeepEntries(100)), Reply::Done);
         let old = cell.message("bob", "alice", "I say little");
-        cell.apply(Command::Send(old.clone()));
-        let (first, last): (SendMessage, SendMessage) =
-            (cell.message("alice", "bob", "a"), cell.message("alice", "bob", "z"));
-        cell.apply(Command::Send(first.clone()));
+        cell.apply(Command::from(old.clone()));
+        let (first, last): (Sending, Sending) = (cell.message("alice", "bob", "a"), cell.message("alice", "bob", "z"));
+        cell.apply(Command::from(first.clone()));
         cell.send_many("alice", "bob", 250);
-        cell.apply(Command::Send(last.clone()));
+        cell.apply(Command::from(last.clone()));
         cell.sweep();
         assert_eq!(remembered(&cell), 101);
-        assert_eq!(sent_again(1), cell.apply(Command::Send(old)));
-        assert_eq!(sent_again(253), cell.apply(Command::Send(last)));
-        assert_eq!(sent(254), cell.apply(Command::Send(first)));
+        assert_eq!(sent_again(1), cell.apply(Command::from(old)));
+        assert_eq!(sent_again(253), cell.apply(Command::from(last)));
+        assert_eq!(sent(254), cell.apply(Command::from(first)));
     }
 
     #[test]

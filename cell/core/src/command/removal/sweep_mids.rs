@@ -54,7 +54,7 @@ mod tests {
     use cell_types::{Cseq, MessageId};
 
     use super::*;
-    use crate::record::{Activate, Amend, AmendKind, ImportOutcome, Sweep};
+    use crate::record::*;
     use crate::store::{RowKey, codec};
     use crate::stored::{Lineage, Setting};
     use crate::tests::import::batch;
@@ -81,7 +81,7 @@ mod tests {
         cell.send_many("alice", "bob", 20);
         sweep_after(&mut cell, 34);
         assert_eq!(first_with_mid(&cell), Some(1));
-        let young = Command::Send(cell.message("bob", "alice", "young"));
+        let young = Command::from(cell.message("bob", "alice", "young"));
         cell.apply(young.clone());
         let texts = cell.messages("alice", "bob");
 
@@ -100,7 +100,7 @@ mod tests {
         let mut cell = TestCell::at_newest_level();
         cell.send_many("alice", "bob", 5);
         sweep_after(&mut cell, 36);
-        let new = Command::Send(cell.message("alice", "bob", "new"));
+        let new = Command::from(cell.message("alice", "bob", "new"));
         assert_eq!(sent(6), cell.apply(new.clone()));
         sweep_after(&mut cell, 1);
         assert_eq!(sent_again(6), cell.apply(new));
@@ -143,7 +143,7 @@ mod tests {
         cell.send("alice", "bob", "live, in a block with imported messages");
         let edit = |mid, text| {
             let change = AmendKind::Edit { mid: MessageId::from_u128(mid), body: body(text) };
-            Amend { by: user("alice"), conversation: direct("alice", "bob"), cseq: Cseq::new(21), change }
+            client(user("alice"), Amend::new(direct("alice", "bob"), Cseq::new(21), change))
         };
         cell.apply(edit(1 << 100, "first"));
         cell.apply(edit(2 << 100, "second"));

@@ -75,7 +75,7 @@ mod tests {
     use cell_types::{Cseq, GroupHistory, MessageId};
 
     use super::*;
-    use crate::record::{Amend, AmendKind, MakeGroup, SendMessage, Sweep};
+    use crate::record::*;
     use crate::stored::Setting;
     use crate::tests::test_cell::*;
     use crate::view::HistoryPage;
@@ -120,10 +120,10 @@ mod tests {
     fn a_removed_message_cannot_be_deleted_but_can_be_replied_to() {
         let mut cell = aged();
         let (by, conversation) = (user("alice"), direct("alice", "bob"));
-        let delete = Amend { by, conversation, cseq: Cseq::new(5), change: AmendKind::Delete };
+        let delete = client(by, Amend::new(conversation, Cseq::new(5), AmendKind::Delete));
         assert_eq!(cell.apply(delete), rejected(Rejection::NoSuchMessage));
-        let answer = SendMessage { re: Some(Cseq::new(5)), ..cell.message("alice", "bob", "about that") };
-        assert_eq!(sent(111), cell.apply(Command::Send(answer)));
+        let answer = Sending { re: Some(Cseq::new(5)), ..cell.message("alice", "bob", "about that") };
+        assert_eq!(sent(111), cell.apply(Command::from(answer)));
     }
 
     #[test]
@@ -153,7 +153,7 @@ mod tests {
     fn groups_have_their_own_retention() {
         let mut cell = TestCell::new();
         let (maker, mid, history) = (user("alice"), MessageId::from_u128(1 << 100), GroupHistory::All);
-        let make = MakeGroup { creator: maker, mid, name: "trip".to_owned(), history, users: vec![user("bob")] };
+        let make = client(maker, MakeGroup::new(mid, "trip".to_owned(), history, vec![user("bob")]));
         let Reply::Created { conversation: id } = cell.apply(make) else { panic!() };
         cell.send("alice", "bob", "to you");
         cell.send_to_group(id, "alice", "to all");

@@ -112,6 +112,7 @@ fn newest_before(
 #[cfg(test)]
 mod tests {
     use crate::Reply;
+    use crate::record::*;
     use crate::stored::Setting;
     use crate::tests::test_cell::*;
 
@@ -141,12 +142,7 @@ mod tests {
         let mut cell = TestCell::new();
         cell.send_many("alice", "bob", 17_000);
         let (conversation, cseq) = (direct("alice", "bob"), cell_types::Cseq::new(1));
-        cell.apply(crate::record::Amend {
-            by: user("alice"),
-            conversation,
-            cseq,
-            change: crate::record::AmendKind::Delete,
-        });
+        cell.apply(client(user("alice"), Amend::new(conversation, cseq, crate::record::AmendKind::Delete)));
         let unscrubbed = |cell: &TestCell| {
             let has_more =
                 |id: &&str| !cell.state.tables.users.get(&user(id).key()).unwrap().unwrap().withdrawn.is_empty();

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use cell_types::{ConversationId, Era};
 
+use crate::record::{Action, Verdict};
 use crate::row::Conversation;
 use crate::tables::{Tables, expect_row};
 use crate::{Command, Error};
@@ -40,72 +41,19 @@ impl Tables {
     }
 }
 
-/// Has no default arm, so that a new command cannot be forgotten.
 fn conversation_of(command: &Command) -> Option<ConversationId> {
-    Some(match command {
-        Command::Send(send) => send.conversation(),
-        Command::Post(post) => post.message.conversation(),
-        Command::Block(block) => ConversationId::direct(&block.by, &block.user),
-        Command::ChangeMembers(change) | Command::AddWithout(change, _) => change.conversation,
-        Command::MarkRead(mark) => mark.conversation,
-        Command::BroadcastHead(broadcast) => broadcast.conversation,
-        Command::Amend(amend) => amend.conversation,
-        Command::Hide(hide) => hide.conversation,
-        Command::EraseConversation(erase) => erase.conversation,
-        Command::SetTimer(set) => set.conversation,
-        Command::Pin(pin) => pin.conversation,
-        Command::Rename(rename) => rename.conversation,
-        Command::Clear(clear) => clear.conversation,
-        Command::Import(import) => import.conversation,
-        Command::Conversation(command) => command.conversation(),
-        Command::File(command) => command.conversation()?,
-        Command::Identified(identified) => identified.write.conversation()?,
-        Command::Erasure(command) => command.conversation()?,
-        Command::Bootstrap(..)
-        | Command::Acknowledge(..)
-        | Command::Sweep(..)
-        | Command::SweepDue(..)
-        | Command::Cold(..)
-        | Command::ChangeSetting(..)
-        | Command::Activate(..)
-        | Command::CompareDigest(..)
-        | Command::RegisterVolume(..)
-        | Command::ReportBoot(..)
-        | Command::RetireNode(..)
-        | Command::AddSigningKey(..)
-        | Command::RetireSigningKey(..)
-        | Command::SplitRange(..)
-        | Command::MergeRanges(..)
-        | Command::StartMove(..)
-        | Command::NoteCopied(..)
-        | Command::FreezeRange(..)
-        | Command::AbortMove(..)
-        | Command::ReleaseRange(..)
-        | Command::ForgetRows(..)
-        | Command::OfferRange(..)
-        | Command::StageRows(..)
-        | Command::InstallRange(..)
-        | Command::RefuseRange(..)
-        | Command::ApplyDeliveries(..)
-        | Command::AckDeliveries(..)
-        | Command::MakeGroup(..)
-        | Command::MakeGroupWithout(..)
-        | Command::RegisterPush(..)
-        | Command::SettlePushes(..)
-        | Command::ReplayPushes(..)
-        | Command::Arrange(..)
-        | Command::RevokeTokens(..)
-        | Command::ForgetConversation(..)
-        | Command::EraseUser(..)
-        | Command::ShowPresence(..)
-        | Command::FindBlockers(..)
-        | Command::LimitBacklog(..)
-        | Command::Restore(..)
-        | Command::WalkRestored(..)
-        | Command::EndResync(..)
-        | Command::Subscription(..)
-        | Command::Account(..)
-        | Command::Decommission
-        | Command::RemoveExpired => return None,
-    })
+    match command {
+        // A client's new group has nothing to fork, and its repeat changes nothing.
+        Command::Change(change)
+            if matches!(change.action, Action::MakeGroup(_))
+                && change.actor.is_client()
+                && change.verdict == Verdict::Allow =>
+        {
+            None
+        }
+        Command::Change(change) => change.conversation(),
+        Command::BroadcastHead(broadcast) => Some(broadcast.conversation),
+        Command::CompleteFile(complete) => Some(complete.conversation),
+        _ => None,
+    }
 }

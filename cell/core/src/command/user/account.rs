@@ -11,12 +11,9 @@ use crate::{Effect, Error, Reply};
 pub(in crate::command) fn change(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
-    Account { user, change }: &Account,
+    Account { user, change, .. }: &Account,
 ) -> Result<Reply, Error> {
     let key = user.key();
-    if let Err(rejection) = tables.check_owner(key.placement) {
-        return Ok(Reply::Rejected(rejection));
-    }
     match change {
         AccountChange::SetProfile(fields) => set_profile(tables, user, fields)?,
         AccountChange::Ban { until } => ban(tables, effects, user, *until)?,
@@ -84,12 +81,12 @@ mod tests {
     use cell_types::PushRegistration;
 
     use super::*;
-    use crate::record::{EraseUser, RegisterPush};
+    use crate::record::*;
     use crate::tests::test_cell::*;
     use crate::{Admission, Command, ErasureState, Rejection};
 
     fn apply(cell: &mut TestCell, change: AccountChange) -> Reply {
-        cell.apply(Command::Account(Account { user: user("alice"), change }))
+        cell.apply(Command::from(Account { user: user("alice"), change }))
     }
 
     fn named(name: &str) -> ProfileFields {
@@ -147,7 +144,7 @@ mod tests {
             app: None,
             zone: None,
         });
-        let register = RegisterPush { user: user("alice"), device: "phone".parse().unwrap(), registration };
+        let register = client(user("alice"), RegisterPush::new("phone".parse().unwrap(), registration));
         cell.apply(register.clone());
         let is_pending = |cell: &TestCell| cell.state.pending_pushes(user("alice").key()).unwrap().is_some();
         apply(&mut cell, AccountChange::Ban { until: START.plus(DAY) });
@@ -167,7 +164,7 @@ mod tests {
         apply(&mut cell, AccountChange::SetProfile(named("Alice")));
         apply(&mut cell, AccountChange::Ban { until: Timestamp::MAX });
         for _ in 0..2 {
-            cell.apply(EraseUser { user: user("alice") });
+            cell.apply(EraseUser::new(user("alice")));
             assert_eq!(profile(&cell), Profile { revision: 2, fields: ProfileFields::default() });
         }
         assert_eq!(admission(&cell, START), Admission::Banned);

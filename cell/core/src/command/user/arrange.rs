@@ -8,7 +8,7 @@ use cell_types::{ConversationId, ConversationKind, Notify, Timestamp, UserId, Us
 use super::member_settings::store_view;
 use crate::command::mailbox::append::append;
 use crate::command::mailbox::list;
-use crate::record::{Arrange, Marks};
+use crate::record::Arrange;
 use crate::row::{GroupViewKey, MemberKey, SettingsView, SettingsViewKey};
 use crate::stored::{MailboxEntry, MailboxKind, OwnSettings};
 use crate::tables::Tables;
@@ -17,14 +17,11 @@ use crate::{Effect, Error, Rejection, Reply};
 pub(in crate::command) fn arrange(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
+    id: &UserId,
     arrange: &Arrange,
-    marks: Marks,
 ) -> Result<Reply, Error> {
-    let Arrange { user: id, conversation, mute_until, archived } = arrange;
+    let Arrange { conversation, mute_until, archived, marked, notify, .. } = arrange;
     let (user, conversation) = (id.key(), *conversation);
-    if let Err(rejection) = tables.check_owner(user.placement) {
-        return Ok(Reply::Rejected(rejection));
-    }
     let at = MemberKey { user, conversation };
     let is_in = tables.members.get(&at)?.is_some()
         && (conversation.kind() == ConversationKind::Direct
@@ -36,8 +33,8 @@ pub(in crate::command) fn arrange(
     change(tables, effects, id, at, |view| {
         let muted = if is_planted(Planted::ArchiveEndsMute) { Timestamp::default() } else { view.mute_until };
         (view.mute_until, view.archived) = (mute_until.unwrap_or(muted), archived.unwrap_or(view.archived));
-        view.marked = marks.marked.map_or(view.marked, |marked| marked.then_some(now));
-        view.notify = marks.notify.unwrap_or(view.notify);
+        view.marked = marked.map_or(view.marked, |marked| marked.then_some(now));
+        view.notify = notify.unwrap_or(view.notify);
     })?;
     Ok(Reply::Done)
 }
@@ -116,12 +113,12 @@ mod tests {
     use cell_types::{GroupHistory, MemberChange, MessageId, Timestamp};
 
     use super::*;
-    use crate::record::MakeGroup;
+    use crate::record::*;
     use crate::tests::test_cell::*;
 
     fn arrange(cell: &mut TestCell, id: &str, mute_until: Option<u64>, archived: Option<bool>) -> Reply {
         let mute_until = mute_until.map(Timestamp::from_millis);
-        cell.apply(Arrange { user: user(id), conversation: direct("alice", "bob"), mute_until, archived })
+        cell.apply(client(user(id), Arrange { mute_until, archived, ..Arrange::new(direct("alice", "bob")) }))
     }
 
     #[test]
@@ -148,10 +145,13 @@ mod tests {
     fn a_member_who_rejoins_gets_the_mute_and_archive_settings_again() {
         let mut cell = TestCell::new();
         let (maker, mid, history) = (user("alice"), MessageId::from_u128(1), GroupHistory::Join);
-        cell.apply(MakeGroup { creator: maker, mid, name: "trip".to_owned(), history, users: vec![user("bob")] });
+        cell.apply(client(maker, MakeGroup::new(mid, "trip".to_owned(), history, vec![user("bob")])));
         let conversation = ConversationId::group(&user("alice"), mid);
         let until = Some(Timestamp::from_millis(9));
-        cell.apply(Arrange { user: user("bob"), conversation, mute_until: until, archived: Some(true) });
+        cell.apply(client(
+            user("bob"),
+            Arrange { mute_until: until, archived: Some(true), ..Arrange::new(conversation) },
+        ));
         for (by, change) in [("bob", MemberChange::Leave), ("alice", MemberChange::Add)] {
             cell.take_effects();
             cell.apply(members(by, conversation, change, &["bob"]));
@@ -166,9 +166,9 @@ mod tests {
         let mut cell = TestCell::new();
         assert_eq!(arrange(&mut cell, "bob", Some(9), None), rejected(Rejection::NoSuchConversation));
         let (maker, mid, history) = (user("alice"), MessageId::from_u128(1), GroupHistory::Join);
-        cell.apply(MakeGroup { creator: maker, mid, name: "trip".to_owned(), history, users: vec![user("bob")] });
+        cell.apply(client(maker, MakeGroup::new(mid, "trip".to_owned(), history, vec![user("bob")])));
         let conversation = cell_types::ConversationId::group(&user("alice"), mid);
-        let arrange = Arrange { user: user("bob"), conversation, mute_until: None, archived: Some(true) };
+        let arrange = client(user("bob"), Arrange { archived: Some(true), ..Arrange::new(conversation) });
         assert_eq!(cell.apply(arrange.clone()), Reply::Done);
         cell.apply(members("bob", conversation, MemberChange::Leave, &["bob"]));
         assert_eq!(cell.apply(arrange), rejected(Rejection::NoSuchConversation));

@@ -1,7 +1,7 @@
 //! Blocks a user from writing in a direct conversation. The block is stored with the conversation, and the blocked user
 //! learns of it only by trying to write.
 
-use cell_types::ConversationId;
+use cell_types::{ConversationId, UserId};
 
 use super::member_settings::{change, has_room, sync};
 use crate::record::{Block, FindBlockers};
@@ -10,15 +10,17 @@ use crate::tables::Tables;
 use crate::{Effect, Error, Rejection, Reply};
 
 /// Creates the conversation's row if there is none. The conversation stays invisible until its first message.
-pub(in crate::command) fn block(tables: &mut Tables, effects: &mut Vec<Effect>, block: &Block) -> Result<Reply, Error> {
-    let Block { by, user, on } = block;
+pub(in crate::command) fn block(
+    tables: &mut Tables,
+    effects: &mut Vec<Effect>,
+    by: &UserId,
+    block: &Block,
+) -> Result<Reply, Error> {
+    let Block { user, on, .. } = block;
     if by == user {
         return Ok(Reply::Rejected(Rejection::Oneself));
     }
     let id = ConversationId::direct(by, user);
-    if let Err(rejection) = tables.check_owner(id.home()) {
-        return Ok(Reply::Rejected(rejection));
-    }
     let key = MemberSettingsKey { conversation: id, member: by.key() };
     if !has_room(tables, key)? {
         return Ok(Reply::Rejected(Rejection::Backlog));
@@ -60,12 +62,12 @@ mod tests {
 
     use super::*;
     use crate::Command;
-    use crate::record::{Amend, AmendKind, MarkRead};
+    use crate::record::*;
     use crate::tests::test_cell::*;
     use crate::view::HistoryPage;
 
     fn set(cell: &mut TestCell, by: &str, other: &str, on: bool) -> Reply {
-        cell.apply(Block { by: user(by), user: user(other), on })
+        cell.apply(client(user(by), Block::new(user(other), on)))
     }
 
     #[test]
@@ -89,9 +91,9 @@ mod tests {
     fn a_retry_of_a_send_from_before_the_block_is_deduplicated() {
         let mut cell = TestCell::new();
         let send = cell.message("bob", "alice", "hello");
-        cell.apply(Command::Send(send.clone()));
+        cell.apply(Command::from(send.clone()));
         set(&mut cell, "alice", "bob", true);
-        assert_eq!(sent_again(1), cell.apply(Command::Send(send)));
+        assert_eq!(sent_again(1), cell.apply(Command::from(send)));
     }
 
     #[test]
@@ -102,7 +104,7 @@ mod tests {
         let (mid, body) = (MessageId::from_u128(9), body("you will regret it"));
         let mut amend = |change| {
             let (by, conversation) = (user("bob"), direct("alice", "bob"));
-            cell.apply(Amend { by, conversation, cseq: Cseq::new(1), change })
+            cell.apply(client(by, Amend::new(conversation, Cseq::new(1), change)))
         };
         assert_eq!(amend(AmendKind::Edit { mid, body }), rejected(Rejection::Blocked));
         let reaction = "👎".parse().unwrap();
@@ -119,7 +121,7 @@ mod tests {
         let id = direct("alice", "bob");
         let page = cell.state.history(&user("bob"), id, HistoryPage::Newest, 9, 9).unwrap();
         assert_eq!(page, Err(Rejection::NoSuchConversation));
-        let mark = MarkRead { reader: user("bob"), conversation: id, upto: Cseq::new(1) };
+        let mark = client(user("bob"), MarkRead::new(id, Cseq::new(1)));
         assert_eq!(cell.apply(mark), rejected(Rejection::NoSuchConversation));
         cell.send("alice", "bob", "first");
         let effects = cell.take_effects();
@@ -151,9 +153,9 @@ mod tests {
         set(&mut cell, "alice", "bob", true);
         let (maker, mid, users) = (user("alice"), MessageId::from_u128(1), vec![user("bob")]);
         let history = cell_types::GroupHistory::Join;
-        cell.apply(crate::record::MakeGroup { creator: maker, mid, name: "trip".to_owned(), history, users });
+        cell.apply(client(maker, MakeGroup::new(mid, "trip".to_owned(), history, users)));
         let message = cell.message("bob", "alice", "hello");
         let to = crate::record::Recipient::Conversation(ConversationId::group(&user("alice"), mid));
-        assert_eq!(sent(1), cell.apply(Command::Send(crate::record::SendMessage { to, ..message })));
+        assert_eq!(sent(1), cell.apply(Command::from(Sending { to, ..message })));
     }
 }

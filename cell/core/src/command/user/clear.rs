@@ -1,6 +1,6 @@
 //! Clears a conversation's history up to a message, for one user. The other members still see the messages.
 
-use cell_types::Cseq;
+use cell_types::{Cseq, UserId};
 
 use super::member_settings::{change, has_room, sync};
 use crate::record::Clear;
@@ -8,11 +8,13 @@ use crate::row::MemberSettingsKey;
 use crate::tables::Tables;
 use crate::{Effect, Error, Rejection, Reply};
 
-pub(in crate::command) fn clear(tables: &mut Tables, effects: &mut Vec<Effect>, clear: &Clear) -> Result<Reply, Error> {
-    let Clear { ref by, conversation: id, upto } = *clear;
-    if let Err(rejection) = tables.check_owner(id.home()) {
-        return Ok(Reply::Rejected(rejection));
-    }
+pub(in crate::command) fn clear(
+    tables: &mut Tables,
+    effects: &mut Vec<Effect>,
+    by: &UserId,
+    clear: &Clear,
+) -> Result<Reply, Error> {
+    let Clear { conversation: id, upto, .. } = *clear;
     let Some((conversation, _)) = tables.visible(by, id)? else {
         return Ok(Reply::Rejected(Rejection::NoSuchConversation));
     };
@@ -33,11 +35,11 @@ pub(in crate::command) fn clear(tables: &mut Tables, effects: &mut Vec<Effect>, 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::record::Hide;
+    use crate::record::*;
     use crate::tests::test_cell::*;
 
-    fn upto(by: &str, cseq: u64) -> Clear {
-        Clear { by: user(by), conversation: direct("alice", "bob"), upto: Cseq::new(cseq) }
+    fn upto(by: &str, cseq: u64) -> Change {
+        client(user(by), Clear::new(direct("alice", "bob"), Cseq::new(cseq)))
     }
 
     #[test]
@@ -74,7 +76,7 @@ mod tests {
         cell.send_many("alice", "bob", 2);
         cell.apply(upto("bob", 1));
         cell.take_effects();
-        cell.apply(Hide { by: user("bob"), conversation: direct("alice", "bob"), cseq: Cseq::new(2) });
+        cell.apply(client(user("bob"), Hide::new(direct("alice", "bob"), Cseq::new(2))));
         assert_eq!(cell.take_effects(), ["bob 5: 2 is hidden"]);
     }
 }

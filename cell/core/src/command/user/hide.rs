@@ -1,5 +1,7 @@
 //! Hides a message for one user. The other members still see it.
 
+use cell_types::UserId;
+
 use super::member_settings::{change, has_room, sync};
 use crate::hidden::Full;
 use crate::record::Hide;
@@ -7,11 +9,13 @@ use crate::row::MemberSettingsKey;
 use crate::tables::Tables;
 use crate::{Effect, Error, Rejection, Reply};
 
-pub(in crate::command) fn hide(tables: &mut Tables, effects: &mut Vec<Effect>, hide: &Hide) -> Result<Reply, Error> {
-    let Hide { by, conversation: id, cseq } = hide;
-    if let Err(rejection) = tables.check_owner(id.home()) {
-        return Ok(Reply::Rejected(rejection));
-    }
+pub(in crate::command) fn hide(
+    tables: &mut Tables,
+    effects: &mut Vec<Effect>,
+    by: &UserId,
+    hide: &Hide,
+) -> Result<Reply, Error> {
+    let Hide { conversation: id, cseq, .. } = hide;
     let Some((conversation, floor)) = tables.visible(by, *id)? else {
         return Ok(Reply::Rejected(Rejection::NoSuchConversation));
     };
@@ -45,12 +49,12 @@ mod tests {
     use cell_types::{Cseq, Eseq, MessageId};
 
     use super::*;
-    use crate::record::{Amend, AmendKind};
+    use crate::record::*;
     use crate::tests::test_cell::*;
     use crate::view::{HistoryPage, SessionStart};
 
     fn hide(cell: &mut TestCell, by: &str, cseq: u64) -> Reply {
-        cell.apply(Hide { by: user(by), conversation: direct("alice", "bob"), cseq: Cseq::new(cseq) })
+        cell.apply(client(user(by), Hide::new(direct("alice", "bob"), Cseq::new(cseq))))
     }
 
     fn hidden_flags(history: crate::view::History) -> Vec<(u64, bool)> {
@@ -100,7 +104,7 @@ mod tests {
         cell.send("alice", "bob", "one");
         let amend = |cell: &mut TestCell, change| {
             let (by, conversation) = (user("alice"), direct("alice", "bob"));
-            cell.apply(Amend { by, conversation, cseq: Cseq::new(1), change });
+            cell.apply(client(by, Amend::new(conversation, Cseq::new(1), change)));
         };
         amend(&mut cell, AmendKind::Edit { mid: MessageId::from_u128(7), body: body("two") });
         hide(&mut cell, "bob", 1);
@@ -143,7 +147,7 @@ mod tests {
     fn hiding_beyond_the_limit_is_rejected() {
         let mut cell = TestCell::new();
         cell.send_many("alice", "bob", 4_003);
-        let hide = |n: u64| Hide { by: user("bob"), conversation: direct("alice", "bob"), cseq: Cseq::new(2 * n + 1) };
+        let hide = |n: u64| client(user("bob"), Hide::new(direct("alice", "bob"), Cseq::new(2 * n + 1)));
         let replies = cell.try_apply((0..=2_000).map(|n| hide(n).into()).collect()).unwrap();
         assert!(replies[..2_000].iter().all(|reply| *reply == Reply::Done));
         assert!(matches!(replies[2_000], Reply::Rejected(Rejection::LimitReached(_))));

@@ -24,12 +24,13 @@ const DEAD_MAX: usize = 16;
 const STREAMED_MAX: usize = 5;
 
 /// Registers a device. It is notified only of later mailbox entries.
-pub(in crate::command) fn register(tables: &mut Tables, register: &RegisterPush) -> Result<Reply, Error> {
-    let RegisterPush { user, device, registration } = register;
+pub(in crate::command) fn register(
+    tables: &mut Tables,
+    user: &UserId,
+    register: &RegisterPush,
+) -> Result<Reply, Error> {
+    let RegisterPush { device, registration, .. } = register;
     let key = user.key();
-    if let Err(rejection) = tables.check_owner(key.placement) {
-        return Ok(Reply::Rejected(rejection));
-    }
     let now = tables.position.log_time;
     let row = tables.user_mut(key, user)?;
     // Either the request comes from a session that is about to be closed, or the token issuer's clock is ahead. In the
@@ -90,9 +91,6 @@ pub(in crate::command) fn replay(
     replay: &ReplayPushes,
 ) -> Result<Reply, Error> {
     let key = replay.user.key();
-    if let Err(rejection) = tables.check_owner(key.placement) {
-        return Ok(Reply::Rejected(rejection));
-    }
     let Some(pushes) = tables.pushes.get_mut(&PushKey(key))? else { return Ok(Reply::Done) };
     for DeadPush { device, useq, .. } in std::mem::take(&mut pushes.dead) {
         let before = Useq::new(useq.get().saturating_sub(1));
@@ -181,7 +179,7 @@ mod tests {
     use cell_types::MemberChange;
 
     use super::*;
-    use crate::record::{Arrange, BroadcastHead, SettledPush};
+    use crate::record::*;
     use crate::tests::test_cell::*;
 
     fn registration(token: &str) -> PushRegistration {
@@ -197,21 +195,8 @@ mod tests {
 
     fn register(cell: &mut TestCell, device: &str, token: Option<&str>) {
         let (user, device) = (user("bob"), device.parse().unwrap());
-        let reply = cell.apply(RegisterPush { user, device, registration: token.map(registration) });
+        let reply = cell.apply(client(user, RegisterPush::new(device, token.map(registration))));
         assert_eq!(reply, Reply::Done);
-    }
-
-    #[test]
-    fn only_a_registration_with_a_hub_needs_level_6() {
-        let level = |provider: &str| {
-            let registration = Some(PushRegistration { provider: provider.into(), ..registration("x") });
-            let register = RegisterPush { user: user("bob"), device: "phone".parse().unwrap(), registration };
-            crate::record::Command::RegisterPush(register).level().get()
-        };
-        assert_eq!(
-            ["fcm", "apns", "webpush", "webhook", "sns", "azure", "onesignal"].map(level),
-            [1, 1, 1, 1, 6, 6, 6]
-        );
     }
 
     fn settled(upto: u64) -> SettledPush {
@@ -269,7 +254,7 @@ mod tests {
         cell.send("alice", "bob", "at night");
         cell.send_many("carol", "bob", 300);
         let (conversation, mute_until) = (direct("carol", "bob"), Some(START.plus(Duration::from_secs(3600))));
-        cell.apply(Arrange { user: user("bob"), conversation, mute_until, archived: None });
+        cell.apply(client(user("bob"), Arrange { mute_until, ..Arrange::new(conversation) }));
         assert_eq!(pending(&cell), ["phone 1"]);
     }
 
@@ -355,7 +340,7 @@ mod tests {
         register(&mut cell, "phone", Some("a"));
         cell.send("alice", "bob", "hello");
         let (user, conversation, hour) = (user("bob"), direct("alice", "bob"), Duration::from_secs(3600));
-        cell.apply(Arrange { user, conversation, mute_until: Some(START.plus(hour)), archived: None });
+        cell.apply(client(user, Arrange { mute_until: Some(START.plus(hour)), ..Arrange::new(conversation) }));
         assert_eq!(pending(&cell), [""; 0]);
         cell.wait(hour);
         cell.send("carol", "alice", "it is later now");

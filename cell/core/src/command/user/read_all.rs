@@ -22,12 +22,10 @@ const CONVERSATIONS_MAX: u32 = if cfg!(test) { 3 } else { 256 };
 pub(in crate::command) fn read_all(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
-    ReadAll { user, tag }: &ReadAll,
+    user: &UserId,
+    ReadAll { tag, .. }: &ReadAll,
 ) -> Result<Reply, Error> {
     let (key, mut budget) = (user.key(), Budget(CONVERSATIONS_MAX));
-    if let Err(rejection) = tables.check_owner(key.placement) {
-        return Ok(Reply::Rejected(rejection));
-    }
     if !list::upgrade(tables, key, &mut budget)? {
         return Ok(Reply::InProgress);
     }

@@ -19,10 +19,6 @@ pub(in crate::command) fn revoke_tokens(
     effects: &mut Vec<Effect>,
     revoke: &RevokeTokens,
 ) -> Result<Reply, Error> {
-    let key = revoke.user.key();
-    if let Err(rejection) = tables.check_owner(key.placement) {
-        return Ok(Reply::Rejected(rejection));
-    }
     let before = tables.position.log_time.plus(Duration::from_millis(revoke.skew_millis));
     if !revoke_before(tables, effects, &revoke.user, revoke.device.as_ref(), before)? {
         return Ok(Reply::Rejected(Rejection::LimitReached(
@@ -68,6 +64,7 @@ fn record(user: &mut User, device: Option<&DeviceId>, before: Timestamp) -> bool
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::record::*;
     use crate::tests::test_cell::*;
 
     const SKEW: Duration = Duration::from_secs(5);
@@ -127,11 +124,7 @@ mod tests {
                 app: None,
                 zone: None,
             });
-            cell.apply(crate::record::RegisterPush {
-                user: user("alice"),
-                device: device.parse().unwrap(),
-                registration,
-            })
+            cell.apply(client(user("alice"), RegisterPush::new(device.parse().unwrap(), registration)))
         };
         ["phone", "laptop"].into_iter().for_each(|device| assert_eq!(register(&mut cell, device), Reply::Done));
         let registered = |cell: &TestCell| {

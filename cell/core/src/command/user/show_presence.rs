@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use cell_types::UserId;
+
 use crate::command::mailbox::append::append;
 use crate::record::ShowPresence;
 use crate::stored::{MailboxEntry, MailboxKind};
@@ -11,13 +13,10 @@ use crate::{Effect, Error, Reply};
 pub(in crate::command) fn show_presence(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
-    show: &ShowPresence,
+    id: &UserId,
+    ShowPresence { to, .. }: &ShowPresence,
 ) -> Result<Reply, Error> {
-    let ShowPresence { user: id, to } = show;
     let key = id.key();
-    if let Err(rejection) = tables.check_owner(key.placement) {
-        return Ok(Reply::Rejected(rejection));
-    }
     if tables.users.get(&key)?.map_or_else(Default::default, |user| user.shown_to) != *to {
         tables.user_mut(key, id)?.shown_to = *to;
         let kind = MailboxKind::AudienceChanged { to: *to };
@@ -32,12 +31,12 @@ mod tests {
     use cell_types::Audience;
 
     use super::*;
-    use crate::record::Block;
+    use crate::record::*;
     use crate::tests::test_cell::*;
     use crate::view::SessionStart;
 
     fn show(cell: &mut TestCell, id: &str, to: Audience) -> Vec<String> {
-        assert_eq!(cell.apply(ShowPresence { user: user(id), to }), Reply::Done);
+        assert_eq!(cell.apply(client(user(id), ShowPresence::new(to))), Reply::Done);
         cell.take_effects()
     }
 
@@ -69,10 +68,10 @@ mod tests {
     #[test]
     fn a_blocked_user_never_sees_presence() {
         let mut cell = TestCell::new();
-        cell.apply(Block { by: user("alice"), user: user("bob"), on: true });
+        cell.apply(client(user("alice"), Block::new(user("bob"), true)));
         assert_eq!(cell.take_effects(), ["alice 1: bob is blocked", "others see alice anew"]);
         assert!(!sees(&cell, "bob", "alice") && sees(&cell, "alice", "bob"));
-        cell.apply(Block { by: user("alice"), user: user("bob"), on: false });
+        cell.apply(client(user("alice"), Block::new(user("bob"), false)));
         assert!(sees(&cell, "bob", "alice"));
     }
 

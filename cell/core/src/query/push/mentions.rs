@@ -121,7 +121,7 @@ mod tests {
     use cell_types::{ConversationId, MemberChange, PushRegistration};
 
     use super::*;
-    use crate::record::{Arrange, BroadcastHead, MarkRead, RegisterPush};
+    use crate::record::*;
     use crate::scan::Span;
     use crate::tests::test_cell::*;
 
@@ -139,7 +139,10 @@ mod tests {
             let conversation = cell.group_of(size);
             cell.apply(members("alice", conversation, MemberChange::Add, &["bob"]));
             cell.apply(BroadcastHead { conversation });
-            cell.apply(Arrange { user: user("bob"), conversation, mute_until: Some(START.plus(DAY)), archived: None });
+            cell.apply(client(
+                user("bob"),
+                Arrange { mute_until: Some(START.plus(DAY)), ..Arrange::new(conversation) },
+            ));
             let registration = Some(PushRegistration {
                 provider: "fcm".into(),
                 token: "a".into(),
@@ -148,7 +151,7 @@ mod tests {
                 app: None,
                 zone: None,
             });
-            cell.apply(RegisterPush { user: user("bob"), device: "phone".parse().unwrap(), registration });
+            cell.apply(client(user("bob"), RegisterPush::new("phone".parse().unwrap(), registration)));
             Self { cell, conversation }
         }
 
@@ -195,7 +198,7 @@ mod tests {
         let mut muted = Muted::group_of(3);
         muted.send(MENTION, 1);
         muted.send("1", 1);
-        muted.cell.apply(MarkRead { reader: user("bob"), conversation: muted.conversation, upto: Cseq::new(1) });
+        muted.cell.apply(client(user("bob"), MarkRead::new(muted.conversation, Cseq::new(1))));
         assert_eq!(muted.push(), None);
     }
 

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::Command;
-use crate::record::{Amend, AmendKind, Clear, Hide, MakeGroup, Recipient, SendMessage, SetTimer};
+use crate::record::*;
 use crate::stored::Setting;
 use crate::tests::test_cell::*;
 use crate::view::HistoryPage;
@@ -110,23 +110,23 @@ impl Filter {
 /// Many steps are refused, such as an edit of another user's message.
 fn perform(cell: &mut TestCell, conversation: ConversationId, name: &str, step: Step) {
     let (by, mid) = (user(name), cell.message(name, name, "").mid);
-    let amend = |cseq, change| Amend { by: user(name), conversation, cseq: Cseq::new(cseq), change }.into();
+    let amend = |cseq, change| client(user(name), Amend::new(conversation, Cseq::new(cseq), change)).into();
     let command: Command = match step {
         Step::Send { body, re, times } => {
             for _ in 0..times {
                 let (to, re) = (Recipient::Conversation(conversation), re.map(Cseq::new));
-                let send = SendMessage { to, re, ..cell.message(name, name, &body) };
-                cell.apply(Command::Send(send));
+                let send = Sending { to, re, ..cell.message(name, name, &body) };
+                cell.apply(Command::from(send));
             }
             return;
         }
         Step::Edit(cseq, text) => amend(cseq, AmendKind::Edit { mid, body: body(&text) }),
         Step::Delete(cseq) => amend(cseq, AmendKind::Delete),
-        Step::Hide(cseq) => Command::Hide(Hide { by, conversation, cseq: Cseq::new(cseq) }),
-        Step::Clear(upto) => Command::Clear(Clear { by, conversation, upto: Cseq::new(upto) }),
+        Step::Hide(cseq) => Command::from(client(by, Hide::new(conversation, Cseq::new(cseq)))),
+        Step::Clear(upto) => Command::from(client(by, Clear::new(conversation, Cseq::new(upto)))),
         Step::Timer(hours) => {
             let ttl = hours.map(|hours| Ttl::try_from(hours * 3_600_000).unwrap());
-            Command::SetTimer(SetTimer { by, conversation, ttl })
+            Command::from(client(by, SetTimer::new(conversation, ttl)))
         }
         Step::Hours(hours) => {
             cell.wait(Duration::from_secs(3600 * hours));
@@ -151,7 +151,7 @@ fn conversation(history: Option<GroupHistory>) -> (TestCell, ConversationId) {
     let Some(history) = history else { return (cell, direct("alice", "bob")) };
     let (maker, mid) = (user("alice"), MessageId::from_u128(1));
     let id = ConversationId::group(&maker, mid);
-    cell.apply(MakeGroup { creator: maker, mid, name: "g".into(), history, users: vec![user("bob")] });
+    cell.apply(client(maker, MakeGroup::new(mid, "g".into(), history, vec![user("bob")])));
     (cell, id)
 }
 
@@ -234,8 +234,8 @@ fn an_old_thread_is_read_without_the_messages_between_its_replies() {
     let mut cell = TestCell::at_newest_level();
     for _ in 0..4 {
         cell.send_many("alice", "bob", 500);
-        let reply = SendMessage { re: Some(Cseq::new(1)), ..cell.message("bob", "alice", "a reply") };
-        cell.apply(Command::Send(reply));
+        let reply = Sending { re: Some(Cseq::new(1)), ..cell.message("bob", "alice", "a reply") };
+        cell.apply(Command::from(reply));
     }
     let (matcher, id) = (Matcher::of_terms([]).replying_to(Some(Cseq::new(1))), direct("alice", "bob"));
     let all =

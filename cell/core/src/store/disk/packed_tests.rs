@@ -7,7 +7,7 @@ use redb::StorageBackend;
 
 use super::*;
 use crate::State;
-use crate::record::{Activate, Amend, AmendKind};
+use crate::record::*;
 use crate::store::key::kind_of;
 use crate::tests::test_cell::*;
 use crate::view::HistoryPage;
@@ -113,7 +113,7 @@ fn from_level_6_settled_rows_are_packed_and_readers_see_the_same_bytes() {
 fn a_changed_or_removed_block_leaves_nothing_in_its_heap() {
     let mut cell = with_all_row_kinds(Level::ATTACHMENTS);
     let (by, conversation) = (user("alice"), direct("alice", "bob"));
-    cell.apply(Amend { by, conversation, cseq: Cseq::new(20), change: AmendKind::Delete });
+    cell.apply(client(by, Amend::new(conversation, Cseq::new(20), AmendKind::Delete)));
     for days in [0, 36, 1_900] {
         cell.wait(DAY * days);
         cell.sweep();

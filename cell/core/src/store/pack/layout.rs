@@ -102,7 +102,7 @@ mod tests {
 
     use super::*;
     use crate::Command;
-    use crate::record::{Amend, AmendKind, SendMessage};
+    use crate::record::*;
     use crate::store::key::kind_of;
     use crate::tests::test_cell::*;
 
@@ -111,10 +111,10 @@ mod tests {
         let (mut cell, long) = (TestCell::at_newest_level(), "x".repeat(3_000));
         cell.send("alice", "bob", "one");
         let change = AmendKind::React { reaction: "👍".parse().unwrap(), on: true };
-        cell.apply(Amend { by: user("bob"), conversation: direct("alice", "bob"), cseq: Cseq::new(1), change });
+        cell.apply(client(user("bob"), Amend::new(direct("alice", "bob"), Cseq::new(1), change)));
         cell.read("bob", "alice", 1);
-        let answer = SendMessage { re: Some(Cseq::new(1)), ..cell.message("bob", "alice", "two") };
-        cell.apply(Command::Send(answer));
+        let answer = Sending { re: Some(Cseq::new(1)), ..cell.message("bob", "alice", "two") };
+        cell.apply(Command::from(answer));
         cell.send("alice", "bob", &long);
         cell.send("alice", "bob", "four");
         let rows = cell.dump();

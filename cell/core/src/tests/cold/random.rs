@@ -1,12 +1,13 @@
 //! Two cells get the same random commands over years. Only one seals.
 
+use crate::tests::changes::*;
 use cell_types::{Eseq, MemberChange, Ttl};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
 use super::*;
 use crate::BatchLimits;
-use crate::record::{BackendCommand, EraseConversation, Pin, Recipient, SendMessage, SetTimer};
+use crate::record::*;
 use crate::stored::{Message, Setting};
 use crate::tests::test_cell::members;
 
@@ -16,7 +17,7 @@ struct Twins {
     hot: Sealing,
     cold: Sealing,
     conversations: [ConversationId; 2],
-    sends: Vec<(SendMessage, Timestamp)>,
+    sends: Vec<(Sending, Timestamp)>,
     /// A segment's commands, which are applied some steps after it was built.
     unapplied: Vec<Command>,
 }
@@ -42,39 +43,36 @@ impl Twins {
         let (conversation, by) = (self.conversations[(number % 2) as usize], user(USERS[(number / 2 % 3) as usize]));
         let head = self.hot.cell.state.tables.conversations.get(&conversation).unwrap().unwrap().head.get();
         let (cseq, mid) = (Cseq::new(1 + number / 8 % head.max(1)), MessageId::from_u128(u128::from(number) << 32));
-        let amend = |change| Amend { by: by.clone(), conversation, cseq, change };
+        let amend = |change| client(by.clone(), Amend::new(conversation, cseq, change));
         match kind {
             0..6 => {
                 for index in 0..number % 40 {
                     let (mid, re) =
                         (MessageId::from_u128(mid.as_u128() + u128::from(index)), (index % 7 == 1).then_some(cseq));
                     let (to, body) = (Recipient::Conversation(conversation), body(&format!("\"word{}\"", index % 5)));
-                    let send = SendMessage { sender: by.clone(), to, mid, body, after: None, re };
-                    self.both(Command::Send(send.clone()));
+                    let send = Sending { sender: by.clone(), to, mid, body, after: None, re, files: Vec::new() };
+                    self.both(Command::from(send.clone()));
                     self.sends.push((send, self.hot.cell.state.log_time()));
                 }
             }
             6 => self.both(amend(AmendKind::Edit { mid, body: body("\"edited word3\"") })),
             7 => self.both(amend(AmendKind::Delete)),
             8 => self.both(amend(AmendKind::React { reaction: "+1".parse().unwrap(), on: number % 5 > 0 })),
-            9 => self.both(Pin { by, conversation, cseq, on: number % 5 > 1 }),
-            10 => self.both(SetTimer {
+            9 => self.both(client(by, Pin::new(conversation, cseq, number % 5 > 1))),
+            10 => self.both(client(
                 by,
-                conversation,
-                ttl: (number % 5 == 0).then(|| Ttl::try_from(3 * 86_400_000).unwrap()),
-            }),
+                SetTimer::new(conversation, (number % 5 == 0).then(|| Ttl::try_from(3 * 86_400_000).unwrap())),
+            )),
             11 => {
                 let now = self.hot.cell.state.log_time();
                 self.sends.retain(|(_, at)| at.plus(30 * DAY) > now);
                 if let Some((retry, _)) = self.sends.get(number as usize % self.sends.len().max(1)).cloned() {
-                    self.both(Command::Send(retry));
+                    self.both(Command::from(retry));
                 }
             }
             12 if number % 4 < 2 => self.erase(by, conversation),
             12 => self.both(members("alice", self.conversations[1], MemberChange::Add, &USERS)),
-            13 if number % 16 == 0 => {
-                self.both(BackendCommand::DeleteGroup { conversation: self.conversations[1], mid })
-            }
+            13 if number % 16 == 0 => self.both(backend(DeleteGroup::new(self.conversations[1], mid))),
             13..17 => {
                 [&mut self.hot, &mut self.cold]
                     .into_iter()
@@ -99,7 +97,7 @@ impl Twins {
             while let Some(after) = next {
                 let (after, is_skipping) = twin.query(|state| state.skip_sealed(&user, conversation, after));
                 next = match (!is_skipping)
-                    .then(|| twin.apply(EraseConversation { user: user.clone(), conversation, after }))
+                    .then(|| twin.apply(EraseConversation::new(user.clone(), conversation, after)))
                 {
                     None => Some(after),
                     Some(Reply::Erased(erased)) => erased.next,

@@ -2,8 +2,9 @@
 
 use super::*;
 use crate::cold::Thawing;
-use crate::record::{EraseConversation, ErasureCommand};
+use crate::record::*;
 use crate::row::MessageBlock;
+use crate::tests::changes::*;
 
 /// Alice's 640 sealed messages, and three that are hot.
 fn sealed() -> Sealing {
@@ -12,9 +13,9 @@ fn sealed() -> Sealing {
     sealing
 }
 
-fn react(cseq: u64, on: bool) -> Amend {
+fn react(cseq: u64, on: bool) -> Change {
     let change = AmendKind::React { reaction: "+1".parse().unwrap(), on };
-    Amend { by: user("bob"), conversation: direct("alice", "bob"), cseq: Cseq::new(cseq), change }
+    client(user("bob"), Amend::new(direct("alice", "bob"), Cseq::new(cseq), change))
 }
 
 fn bodies(history: &History) -> usize {
@@ -40,10 +41,10 @@ fn a_page_ends_before_an_unreadable_frame_and_a_search_says_that_it_has_skipped_
 #[test]
 fn an_erasure_needs_no_store_and_the_next_walk_finishes_it() {
     let (mut sealing, id) = (sealed(), direct("alice", "bob"));
-    let erase = EraseConversation { user: user("alice"), conversation: id, after: Cseq::ZERO };
+    let erase = EraseConversation::new(user("alice"), id, Cseq::ZERO);
     let eseq = sealing.page(HistoryPage::Newest, 1).eseq.get();
 
-    let reply = sealing.cell.apply(ErasureCommand::WithoutSealed(erase, None));
+    let reply = sealing.cell.apply(EraseConversation { hides_sealed: true, ..erase });
 
     assert!(matches!(reply, Reply::Erased(crate::Erased { next: None, messages: 3, .. })), "{reply:?}");
     assert_eq!(bodies(&sealing.page(HistoryPage::After(Cseq::ZERO), 1_000)), 0);
@@ -78,11 +79,11 @@ fn lost_blocks_become_placeholders_under_a_new_key() {
 fn a_command_that_changes_nothing_is_not_worth_a_thaw() {
     let mut sealing = sealed();
     let edit = AmendKind::Edit { mid: MessageId::from_u128(1), body: body("1") };
-    let mut thawing = |amend: Amend| sealing.query(|state| state.thawing(&amend.clone().into()));
+    let mut thawing = |amend: Change| sealing.query(|state| state.thawing(&amend.clone().into()));
 
     assert_eq!(thawing(react(5, false)), Thawing::Needless(Reply::Amended { revision: 0 }));
     assert_eq!(
-        thawing(Amend { change: edit, ..react(5, true) }),
+        thawing(client(user("bob"), Amend::new(direct("alice", "bob"), Cseq::new(5), edit))),
         Thawing::Needless(Reply::Rejected(Rejection::NotTheSender))
     );
     assert_eq!(thawing(react(5, true)), Thawing::Needed { payer: Some(user("bob")), deletes: false });

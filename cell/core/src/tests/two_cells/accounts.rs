@@ -11,7 +11,7 @@ fn a_profile_a_ban_and_a_running_erasure_move_with_their_user() {
         assert_eq!(cell.apply(Activate { level: Level::SERVER_API }), Reply::Done);
     }
     let change = |two: &mut TwoCells, change| {
-        let command = Command::Account(Account { user: alice.clone(), change });
+        let command = Command::from(Account { user: alice.clone(), change });
         assert_eq!(two.home(alice.placement()).apply(command), Reply::Done);
     };
     let fields = ProfileFields { name: Some("Alice".into()), ..ProfileFields::default() };

@@ -2,6 +2,7 @@
 
 use super::retention::{age, mailbox, short};
 use super::*;
+use crate::record::*;
 use crate::row::{MessageBlockKey, OutboxKey};
 use crate::store::RowKey;
 use crate::stored::Setting;
@@ -24,17 +25,24 @@ fn upgraded() -> TwoCells {
     two
 }
 
-fn creation(others: usize) -> CreateGroup {
+fn creation(others: usize) -> MakeGroup {
     let users = FOUR.map(user).into_iter().chain((0..others).map(|n| user(&format!("m{n}")))).collect();
     let (mid, name, key) = (MessageId::from_u128(1), "order".to_owned(), Some("order-1".to_owned()));
     let (history, data) = (GroupHistory::Join, Some(body("1")));
-    CreateGroup { mid, name, history, users, owner: None, key, data, left_out: Vec::new() }
+    MakeGroup { key, data, ..MakeGroup::new(mid, name, history, users) }
 }
 
 impl Fixture {
-    fn new(creation: CreateGroup) -> Self {
-        let mut fixture = Self { two: upgraded(), id: creation.conversation(), mids: 1 << 32 };
-        assert_eq!(fixture.apply(BackendCommand::CreateGroup(creation)), Reply::Created { conversation: fixture.id });
+    fn new(creation: MakeGroup) -> Self {
+        Self::owned_by(None, creation)
+    }
+
+    fn owned_by(owner: Option<UserId>, creation: MakeGroup) -> Self {
+        let mut fixture = Self { two: upgraded(), id: creation.conversation(None), mids: 1 << 32 };
+        assert_eq!(
+            fixture.apply(Change::new(Actor::Backend(owner), creation)),
+            Reply::Created { conversation: fixture.id }
+        );
         fixture
     }
 
@@ -56,17 +64,17 @@ impl Fixture {
     }
 
     fn set_data(&mut self, data: DataChange) {
-        let update = UpdateGroup { conversation: self.id, mid: self.mid(), name: None, data };
-        assert_eq!(self.apply(BackendCommand::UpdateGroup(update)), Reply::Done);
+        let update = Update { data, ..Update::new(self.id, self.mid()) };
+        assert_eq!(self.apply(backend(update)), Reply::Done);
     }
 
     fn change(&mut self, change: MemberChange, name: &str, role: Option<MemberRole>) -> Reply {
-        let change = ChangeMembers { mid: Some(self.mid()), role, ..members(name, self.id, change, &[name]) };
-        self.apply(BackendCommand::ChangeMembers(change, Vec::new()))
+        let change = Membership { mid: Some(self.mid()), role, ..members(name, self.id, change, &[name]) };
+        self.apply(Change { actor: Actor::Backend(None), ..change.into() })
     }
 
     fn delete(&mut self, mid: u128) -> Reply {
-        self.apply(BackendCommand::DeleteGroup { conversation: self.id, mid: MessageId::from_u128(mid) })
+        self.apply(backend(DeleteGroup::new(self.id, MessageId::from_u128(mid))))
     }
 
     fn listed(&mut self, name: &str) -> Option<ConversationSummary> {
@@ -85,16 +93,16 @@ impl Fixture {
 #[test]
 fn a_key_names_one_group_for_ever() {
     let mut fixture = Fixture::new(creation(0));
-    let again = CreateGroup { mid: MessageId::from_u128(2), ..creation(0) };
-    assert_eq!(fixture.apply(BackendCommand::CreateGroup(again.clone())), Reply::Created { conversation: fixture.id });
-    for other in [CreateGroup { data: None, ..creation(0) }, CreateGroup { owner: Some(user("bob")), ..creation(0) }] {
-        assert!(matches!(fixture.apply(BackendCommand::CreateGroup(other)), Reply::Rejected(Rejection::Conflict(_))));
+    let again = MakeGroup { mid: MessageId::from_u128(2), ..creation(0) };
+    assert_eq!(fixture.apply(backend(again.clone())), Reply::Created { conversation: fixture.id });
+    for other in [backend(MakeGroup { data: None, ..creation(0) }), backend_for(user("bob"), creation(0))] {
+        assert!(matches!(fixture.apply(other), Reply::Rejected(Rejection::Conflict(_))));
     }
     assert_eq!(
         [7, 7, 8].map(|mid| fixture.delete(mid)),
         [Reply::Done, Reply::Done, rejected(Rejection::NoSuchConversation)]
     );
-    assert!(matches!(fixture.apply(BackendCommand::CreateGroup(again)), Reply::Rejected(Rejection::Conflict(_))));
+    assert!(matches!(fixture.apply(backend(again)), Reply::Rejected(Rejection::Conflict(_))));
 }
 
 #[test]
@@ -140,7 +148,7 @@ fn the_data_does_not_travel_with_every_message() {
 
 #[test]
 fn changes_are_by_the_owner_or_else_by_the_affected_user() {
-    let mut fixture = Fixture::new(CreateGroup { users: Vec::new(), data: None, ..creation(0) });
+    let mut fixture = Fixture::new(MakeGroup { users: Vec::new(), data: None, ..creation(0) });
     let id = fixture.id;
     fixture.change(MemberChange::Add, "alice", None);
     assert_eq!(fixture.home().state.group_owner(id).unwrap(), Ok(None), "the first member does not inherit the group");
@@ -161,7 +169,7 @@ fn changes_are_by_the_owner_or_else_by_the_affected_user() {
 #[test]
 fn a_deleted_group_leaves_every_list_and_mailbox() {
     for grows in [false, true] {
-        let mut fixture = Fixture::new(CreateGroup { owner: Some(user("alice")), ..creation(0) });
+        let mut fixture = Fixture::owned_by(Some(user("alice")), creation(0));
         fixture.send("secret");
         fixture.change(MemberChange::Remove, "bob", None);
         fixture.change(MemberChange::Remove, "carol", None);
@@ -188,9 +196,8 @@ fn a_deleted_group_leaves_every_list_and_mailbox() {
 fn a_deletion_takes_bounded_steps_and_continues_in_another_cell() {
     let mut fixture = Fixture::new(creation(1_100));
     let id = fixture.id;
-    let send =
-        |cell: &mut TestCell| SendMessage { to: Recipient::Conversation(id), ..cell.message("alice", "bob", "x") };
-    let sends = (0..4_200).map(|_| Command::Send(send(fixture.home()))).collect();
+    let send = |cell: &mut TestCell| Sending { to: Recipient::Conversation(id), ..cell.message("alice", "bob", "x") };
+    let sends = (0..4_200).map(|_| Command::from(send(fixture.home()))).collect();
     fixture.home().try_apply(sends).unwrap();
     fixture.delete(7);
     fixture.apply(BroadcastHead { conversation: id });
@@ -215,7 +222,7 @@ fn a_report_reaches_no_member_and_is_stored_once() {
         fixture.two.deliver(0);
         let before = FOUR.map(|name| mailbox(&mut fixture.two, name));
         let (id, reason) = (fixture.id, ReportReason::Spam);
-        let report = |by, cseq| Report { by: user(by), conversation: id, cseq: Cseq::new(cseq), reason };
+        let report = |by, cseq| client(user(by), Report::new(id, Cseq::new(cseq), reason));
         assert_eq!([report("bob", 1), report("bob", 1)].map(|it| fixture.apply(it)), [Reply::Done, Reply::Done]);
         assert_eq!(fixture.apply(report("bob", 2)), rejected(Rejection::NoSuchMessage));
         assert_eq!(fixture.apply(report("erin", 1)), rejected(Rejection::NoSuchConversation));
@@ -231,14 +238,14 @@ fn a_report_reaches_no_member_and_is_stored_once() {
 fn a_system_message_from_an_outsider_makes_no_third_member() {
     let (mut two, id) = (upgraded(), direct("alice", "bob"));
     let home = two.home(id.home());
-    let notice = SendMessage { to: Recipient::Conversation(id), ..home.message("shop", "bob", "paid") };
-    let system = BackendCommand::SendSystem(notice.clone());
+    let notice = Sending { to: Recipient::Conversation(id), ..home.message("shop", "bob", "paid") };
+    let system = notice.clone().by_system();
     assert_eq!(home.apply(system.clone()), rejected(Rejection::NoSuchConversation));
-    home.apply(BackendCommand::OpenDirect(user("bob"), user("alice")));
+    home.apply(backend(OpenDirect::new((user("bob"), user("alice")))));
     assert_eq!((home.messages("alice", "bob").len(), home.state.backlog_len()), (0, 0));
     assert_eq!(sent(1), home.apply(system.clone()));
     assert_eq!(sent_again(1), home.apply(system));
-    assert_eq!(home.apply(BackendCommand::Send(notice.clone())), rejected(Rejection::NoSuchConversation));
+    assert_eq!(home.apply(notice.clone().by_backend()), rejected(Rejection::NoSuchConversation));
     assert_eq!(home.state.describe(id).unwrap().unwrap().users, Some(vec![user("alice"), user("bob")]));
     let outsider = OutboxKey { conversation: id, member: user("shop").key() }.to_bytes();
     assert_eq!(home.state.tables.outboxes.layers.has(outsider.as_slice()).unwrap(), Some(false));
@@ -253,7 +260,7 @@ fn a_system_message_from_an_outsider_makes_no_third_member() {
 
     let home = two.home(id.home());
     for mid in (100..170).map(MessageId::from_u128) {
-        home.apply(BackendCommand::SendSystem(SendMessage { mid, ..notice.clone() }));
+        home.apply(Sending { mid, ..notice.clone() }.by_system());
     }
     let entries = |cell: &TestCell| cell.state.tables.conversations.get(&id).unwrap().unwrap().entries;
     assert_eq!(home.set(Setting::DedupeKeepEntries(64)), Reply::Done);

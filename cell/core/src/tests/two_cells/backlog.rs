@@ -1,6 +1,7 @@
 //! The limit of the cross-cell delivery backlog.
 
 use super::*;
+use crate::record::*;
 
 /// Users whose keys begin with one of these sixteenths of the key space.
 fn users_in(sixteenths: std::ops::Range<u64>) -> impl Iterator<Item = String> {
@@ -42,7 +43,7 @@ fn a_cell_that_is_down_fills_the_backlog_for_its_own_users_only() {
     let mids = (1..).map(MessageId::from_u128);
     let mut mids = mids.filter(|mid| cell.state.owns(ConversationId::group(&user(&sender), *mid).home()));
     let (mid, history) = (mids.next().unwrap(), GroupHistory::Join);
-    let make = |users| MakeGroup { creator: user(&sender), mid, name: "trip".to_owned(), history, users };
+    let make = |users| client(user(&sender), MakeGroup::new(mid, "trip".to_owned(), history, users));
     assert_eq!(cell.apply(make(vec![user(&refused)])), rejected(Rejection::Backlog));
     let Reply::Created { conversation } = cell.apply(make(Vec::new())) else { panic!("not made") };
     assert_eq!(
@@ -51,7 +52,7 @@ fn a_cell_that_is_down_fills_the_backlog_for_its_own_users_only() {
     );
     let maker = user(&refused);
     let mid = (1..).map(MessageId::from_u128).find(|mid| cell.state.owns(ConversationId::group(&maker, *mid).home()));
-    let alone = MakeGroup { creator: maker, mid: mid.unwrap(), ..make(Vec::new()) };
+    let alone = client(maker, MakeGroup::new(mid.unwrap(), "alone".into(), GroupHistory::All, Vec::new()));
     assert_eq!(cell.apply(alone), rejected(Rejection::Backlog), "a maker gets the news, too");
 
     for is_restarted in [false, true] {
@@ -73,13 +74,7 @@ fn added_and_removed_backlog_rows_hold_memory_until_a_checkpoint() {
     let mid = (1..).map(MessageId::from_u128).find(|mid| cell.state.owns(ConversationId::group(&maker, *mid).home()));
     let users = users_in(8..16).take(240).map(|id| user(&id)).collect();
     cell.checkpoint();
-    cell.apply(MakeGroup {
-        creator: maker,
-        mid: mid.unwrap(),
-        name: "trip".to_owned(),
-        history: GroupHistory::Join,
-        users,
-    });
+    cell.apply(client(maker, MakeGroup::new(mid.unwrap(), "trip".to_owned(), GroupHistory::Join, users)));
     let rows_and_kb_each = |cell: &TestCell| (cell.state.backlog_len(), cell.state.memory_changed() / 240_000);
     assert_eq!(rows_and_kb_each(&cell), (240, 1));
 
@@ -97,7 +92,7 @@ fn the_weight_of_a_delayed_delivery_includes_its_later_reactions() {
     two.send(near, far, "hello");
     for number in 0..32 {
         let change = AmendKind::React { reaction: format!("{number:064}").parse().unwrap(), on: true };
-        two.home(conversation.home()).apply(Amend { by: user(near), conversation, cseq: Cseq::new(1), change });
+        two.home(conversation.home()).apply(client(user(near), Amend::new(conversation, Cseq::new(1), change)));
     }
     let command = Command::from(pending_batch(&two.home(conversation.home()).state).1);
     let (weight, bytes) = (command.weight(), postcard::to_vec(&command).unwrap().len() as u64);
@@ -114,7 +109,7 @@ fn a_shared_reader_yields_the_same_deliveries_as_fresh_ones() {
         for (mid, name) in mids.into_iter().zip(["one", "other"]) {
             let (maker, users) = (user("alice"), (0..others).map(|n| user(&format!("m{n}"))).collect());
             let id = ConversationId::group(&maker, mid);
-            cell.apply(MakeGroup { creator: maker, mid, name: name.to_owned(), history: GroupHistory::Join, users });
+            cell.apply(client(maker, MakeGroup::new(mid, name.to_owned(), GroupHistory::Join, users)));
             for who in &far {
                 for change in [MemberChange::Add, MemberChange::Role] {
                     assert_eq!(cell.apply(members("alice", id, change, &[who.as_str()])), Reply::Done);

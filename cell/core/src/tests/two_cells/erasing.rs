@@ -1,6 +1,7 @@
 //! Erasing a user's data in all cells, while other users continue.
 
 use super::*;
+use crate::record::*;
 use crate::{Erased, UserOverview};
 
 /// Erases as the administration tools do. Returns the numbers of erased messages and reactions.
@@ -22,7 +23,7 @@ pub(super) fn erase_from(two: &mut TwoCells, who: &str, conversations: Vec<Conve
     for conversation in conversations {
         let mut after = Cseq::ZERO;
         let upto = loop {
-            let erase = EraseConversation { user: id.clone(), conversation, after };
+            let erase = EraseConversation::new(id.clone(), conversation, after);
             let Reply::Erased(Erased { next, messages, reactions, upto }) = two.home(conversation.home()).apply(erase)
             else {
                 panic!("not erased")
@@ -35,7 +36,7 @@ pub(super) fn erase_from(two: &mut TwoCells, who: &str, conversations: Vec<Conve
         };
         assert_eq!(two.home(home).apply(ForgetConversation { user: id.clone(), conversation, upto }), Reply::Done);
     }
-    while two.home(home).apply(EraseUser { user: id.clone() }) == Reply::InProgress {}
+    while two.home(home).apply(EraseUser::new(id.clone())) == Reply::InProgress {}
     erased
 }
 
@@ -56,7 +57,7 @@ pub(super) fn holds(two: &mut TwoCells, text: &str) -> bool {
 fn react(two: &mut TwoCells, by: &str, with: &str, on: u64) {
     let change = AmendKind::React { reaction: "👍".parse().unwrap(), on: true };
     let (by, conversation, cseq) = (user(by), direct(by, with), Cseq::new(on));
-    two.home(conversation.home()).apply(Amend { by, conversation, cseq, change });
+    two.home(conversation.home()).apply(client(by, Amend::new(conversation, cseq, change)));
 }
 
 #[test]
@@ -121,7 +122,7 @@ fn a_user_who_signs_up_again_starts_empty_and_gets_no_old_data() {
         erase(&mut two, "alice");
         let conversation = direct("alice", "bob");
         let change = AmendKind::Edit { mid: MessageId::from_u128(99), body: body("older") };
-        two.home(conversation.home()).apply(Amend { by: user("bob"), conversation, cseq: Cseq::new(1), change });
+        two.home(conversation.home()).apply(client(user("bob"), Amend::new(conversation, Cseq::new(1), change)));
         react(&mut two, "bob", "alice", 2);
         two.deliver(1);
         assert_eq!(mailbox(&mut two, "alice"), [""; 0]);
@@ -166,7 +167,7 @@ fn an_erasure_leaves_groups_and_covers_former_groups_too() {
         let (maker, mid, users) = (user("alice"), MessageId::from_u128(7), vec![user("bob"), user("carol")]);
         let conversation = ConversationId::group(&maker, mid);
         let home = two.home(conversation.home());
-        home.apply(MakeGroup { creator: maker, mid, name: "trip".to_owned(), history: GroupHistory::All, users });
+        home.apply(client(maker, MakeGroup::new(mid, "trip".to_owned(), GroupHistory::All, users)));
         for from in ["bob", "alice"] {
             home.send_to_group(conversation, from, "hi");
         }
@@ -226,8 +227,8 @@ fn revocations_and_erasures_survive_a_move() {
     assert!(!admits(START.minus(DAY)) && admits(START));
     let home = two.home(direct("bob", "alice").home());
     // Each test cell has its own counter for `mid`s.
-    let new = SendMessage { mid: MessageId::from_u128(99), ..home.message("bob", "alice", "new") };
-    home.apply(crate::Command::Send(new));
+    let new = Sending { mid: MessageId::from_u128(99), ..home.message("bob", "alice", "new") };
+    home.apply(Command::from(new));
     two.deliver(0);
     assert_eq!(mailbox(&mut two, "alice"), ["conversation with bob", "message 2 new"]);
 }
@@ -237,10 +238,10 @@ fn a_message_whose_hash_was_erased_is_still_sent_once() {
     let mut two = TwoCells::new();
     let home = two.home(direct("alice", "bob").home());
     let send = home.message("alice", "bob", "hello");
-    home.apply(crate::Command::Send(send.clone()));
+    home.apply(Command::from(send.clone()));
     erase(&mut two, "alice");
     let home = two.home(direct("alice", "bob").home());
-    assert_eq!(sent_again(1), home.apply(crate::Command::Send(SendMessage { body: body("hullo"), ..send })));
+    assert_eq!(sent_again(1), home.apply(Command::from(Sending { body: body("hullo"), ..send })));
 }
 
 #[test]
@@ -248,7 +249,7 @@ fn blocks_without_messages_are_erased_too() {
     let mut two = TwoCells::new();
     for peer in ["bob", "carol", "dave"] {
         let id = direct("alice", peer);
-        assert_eq!(two.home(id.home()).apply(Block { by: user("alice"), user: user(peer), on: true }), Reply::Done);
+        assert_eq!(two.home(id.home()).apply(client(user("alice"), Block::new(user(peer), true))), Reply::Done);
     }
     two.deliver(0);
     two.deliver(1);
@@ -267,7 +268,7 @@ fn blocked_after_an_erasure() -> TwoCells {
     let mut two = TwoCells::new();
     two.send("alice", "bob", "hello");
     erase(&mut two, "alice");
-    two.home(direct("alice", "bob").home()).apply(Block { by: user("alice"), user: user("bob"), on: true });
+    two.home(direct("alice", "bob").home()).apply(client(user("alice"), Block::new(user("bob"), true)));
     two.deliver(0);
     two.deliver(1);
     two

@@ -1,5 +1,6 @@
 //! Messages that expire during their delivery to another cell, or during a move of their range.
 
+use crate::record::*;
 use std::time::Duration;
 
 use super::*;
@@ -9,7 +10,7 @@ fn timed() -> TwoCells {
     let mut two = TwoCells::new();
     two.send("alice", "bob", "this stays");
     let conversation = direct("alice", "bob");
-    let set = SetTimer { by: user("alice"), conversation, ttl: Ttl::try_from(5_000).ok() };
+    let set = client(user("alice"), SetTimer::new(conversation, Ttl::try_from(5_000).ok()));
     assert_eq!(two.home(conversation.home()).apply(set), Reply::Done);
     two.deliver(0);
     two
@@ -32,7 +33,7 @@ fn a_message_expires_in_the_mailboxes_of_both_cells() {
     wait(&mut two, 5);
     for cell in &mut two.cells {
         assert_eq!(cell.state.next_expiry(), Some(START.plus(Duration::from_secs(5))));
-        cell.apply(crate::Command::RemoveExpired);
+        cell.apply(Command::RemoveExpired);
     }
     assert!(!is_stored(&mut two, "secret"));
     for id in ["alice", "bob"] {
@@ -51,7 +52,7 @@ fn a_message_that_expires_in_transit_arrives_without_its_body() {
     let effects = two.cells[other].take_effects();
     assert!(effects.iter().any(|effect| effect.ends_with("4: message 2 (deleted)")), "{effects:?}");
     two.deliver(0);
-    two.cells[home].apply(crate::Command::RemoveExpired);
+    two.cells[home].apply(Command::RemoveExpired);
     assert!(!is_stored(&mut two, "secret"));
 }
 
@@ -74,7 +75,7 @@ fn a_message_expires_in_the_cell_that_its_range_has_moved_to() {
     two.forget_all(0);
     for (seconds, left) in [(3, true), (2, false)] {
         wait(&mut two, seconds);
-        two.cells[1].apply(crate::Command::RemoveExpired);
+        two.cells[1].apply(Command::RemoveExpired);
         assert!(!is_stored(&mut two, "secret"));
         assert_eq!(is_stored(&mut two, "a second one"), left);
     }

@@ -1,6 +1,7 @@
 //! Attachments move with their conversation, and only its owner deletes their bytes.
 
 use super::*;
+use crate::record::*;
 use crate::tests::files::to;
 
 #[test]
@@ -14,12 +15,7 @@ fn attached_unattached_and_discarded_files_move_with_their_conversation() {
     let unattached = two.cells[from].upload("alice", to("bob"));
 
     let during_the_copy = |two: &mut TwoCells| {
-        two.cells[from].apply(Amend {
-            by: user("alice"),
-            conversation: id,
-            cseq: Cseq::new(1),
-            change: AmendKind::Delete,
-        });
+        two.cells[from].apply(client(user("alice"), Amend::new(id, Cseq::new(1), AmendKind::Delete)));
     };
     assert_eq!(two.move_range(&halves()[from], from, during_the_copy), Reply::Installed);
 

@@ -4,6 +4,7 @@ mod former;
 mod lagging;
 
 use super::*;
+use crate::record::*;
 use crate::stored::MailboxKind;
 use crate::view::{ConversationSummary, MailboxPage};
 
@@ -24,7 +25,7 @@ impl Fixture {
     fn among(two: TwoCells, history: GroupHistory) -> Self {
         let (maker, mid) = (user("alice"), MessageId::from_u128(1));
         let mut fixture = Self { two, id: ConversationId::group(&maker, mid) };
-        fixture.apply(MakeGroup { creator: maker, mid, name: "trip".to_owned(), history, users: Vec::new() });
+        fixture.apply(client(maker, MakeGroup::new(mid, "trip".to_owned(), history, Vec::new())));
         fixture
     }
 
@@ -35,7 +36,7 @@ impl Fixture {
 
     fn send(&mut self, text: &str) {
         let message = self.two.home(self.id.home()).message("alice", "alice", text);
-        self.apply(Command::Send(SendMessage { to: Recipient::Conversation(self.id), ..message }));
+        self.apply(Command::from(Sending { to: Recipient::Conversation(self.id), ..message }));
     }
 
     fn change(&mut self, change: MemberChange) {
@@ -50,7 +51,7 @@ impl Fixture {
     }
 
     fn amend(&mut self, cseq: u64, change: AmendKind) {
-        self.apply(Amend { by: user("alice"), conversation: self.id, cseq: Cseq::new(cseq), change });
+        self.apply(client(user("alice"), Amend::new(self.id, Cseq::new(cseq), change)));
     }
 
     fn edit(&mut self, cseq: u64, text: &str) {
@@ -73,7 +74,7 @@ impl Fixture {
     /// Makes the group a large one.
     fn grow(&mut self) {
         let users = (0..256).map(|number| user(&format!("m{number}"))).collect();
-        let mut next = Some(ChangeMembers { users, ..members("alice", self.id, MemberChange::Add, &[]) });
+        let mut next = Some(Membership { users, ..members("alice", self.id, MemberChange::Add, &[]) });
         while let Some(part) = next {
             self.apply(part.clone());
             next = part.next_part();

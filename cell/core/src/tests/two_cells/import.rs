@@ -3,6 +3,7 @@
 use super::erasing::{erase, holds};
 use super::retention::mailbox;
 use super::*;
+use crate::record::*;
 use crate::tests::import::{appended, batch, imported_into};
 
 const USERS: [&str; 4] = ["alice", "bob", "carol", "dave"];
@@ -22,7 +23,7 @@ fn group(two: &mut TwoCells, others: usize) -> ConversationId {
     let (maker, mid, history) = (user("alice"), MessageId::from_u128(1), GroupHistory::Join);
     let id = ConversationId::group(&maker, mid);
     let users = USERS[1..].iter().map(|id| user(id)).chain((0..others).map(|n| user(&format!("u{n}")))).collect();
-    two.home(id.home()).apply(MakeGroup { creator: maker, mid, name: "trip".to_owned(), history, users });
+    two.home(id.home()).apply(client(maker, MakeGroup::new(mid, "trip".to_owned(), history, users)));
     id
 }
 

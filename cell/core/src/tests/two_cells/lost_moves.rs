@@ -1,6 +1,7 @@
 //! Cells are restored to states that do not know how a move has ended, or that there was one.
 
 use super::*;
+use crate::record::*;
 
 const NAMES: [&str; 4] = ["alice", "bob", "carol", "dave"];
 
@@ -29,8 +30,8 @@ fn pairs() -> impl Iterator<Item = (&'static str, &'static str)> {
 fn send_all(two: &mut TwoCells, text: &str) {
     for (from, to) in pairs() {
         let (home, mid) = (two.home(direct(from, to).home()), MessageId::from_u128(text.len() as u128));
-        let send = SendMessage { mid, ..home.message(from, to, text) };
-        assert!(matches!(home.apply(Command::Send(send)), Reply::Sent { again: false, .. }));
+        let send = Sending { mid, ..home.message(from, to, text) };
+        assert!(matches!(home.apply(Command::from(send)), Reply::Sent { again: false, .. }));
     }
     two.deliver(0);
 }

@@ -1,16 +1,17 @@
 //! A user's own settings reach the user's home exactly once, and converge to the latest version.
 
 use super::*;
+use crate::record::*;
 
 impl TwoCells {
     fn block(&mut self, by: &str, other: &str, on: bool) {
-        let block = Block { by: user(by), user: user(other), on };
+        let block = client(user(by), Block::new(user(other), on));
         assert_eq!(self.home(direct(by, other).home()).apply(block), Reply::Done);
     }
 
     fn hide(&mut self, by: &str, other: &str, cseq: u64) {
         let conversation = direct(by, other);
-        let hide = Hide { by: user(by), conversation, cseq: Cseq::new(cseq) };
+        let hide = client(user(by), Hide::new(conversation, Cseq::new(cseq)));
         assert_eq!(self.home(conversation.home()).apply(hide), Reply::Done);
     }
 
@@ -81,7 +82,7 @@ fn a_message_that_was_hidden_before_it_arrived_arrives_without_its_body() {
     let home = two.home(direct(near, far).home());
     // The settings update is delivered before the events.
     let events = home.state.backlog_keys(None, 9);
-    let reader = Hide { by: user(far), conversation: direct(near, far), cseq: Cseq::new(2) };
+    let reader = client(user(far), Hide::new(direct(near, far), Cseq::new(2)));
     home.apply(reader);
     let (keys, batch) = pending_batch(&home.state);
     let records = keys.iter().zip(batch.records).filter(|(key, _)| !events.contains(key)).map(|(_, record)| record);

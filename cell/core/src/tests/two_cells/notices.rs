@@ -1,6 +1,7 @@
 //! Events of the second feature level reach members in another cell.
 
 use super::*;
+use crate::record::*;
 
 #[test]
 fn a_pin_and_a_clear_reach_a_member_in_another_cell_as_commands_of_the_second_level() {
@@ -11,8 +12,8 @@ fn a_pin_and_a_clear_reach_a_member_in_another_cell_as_commands_of_the_second_le
     two.deliver(0);
     let cseq = Cseq::new(1);
     for command in [
-        Command::Pin(Pin { by: user(near), conversation, cseq, on: true }),
-        Command::Clear(Clear { by: user(far), conversation, upto: cseq }),
+        Command::from(client(user(near), Pin::new(conversation, cseq, true))),
+        Command::from(client(user(far), Clear::new(conversation, cseq))),
     ] {
         assert_eq!(two.home(conversation.home()).apply(command), Reply::Done);
         let (_, delivery) = pending_batch(&two.home(conversation.home()).state);

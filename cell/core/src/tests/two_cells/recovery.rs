@@ -1,6 +1,7 @@
 //! The effect on members in another cell when a cell recovers without its last log entries.
 
 use super::*;
+use crate::record::*;
 
 #[test]
 fn members_elsewhere_forget_what_a_recovered_cell_has_lost() {
@@ -36,7 +37,7 @@ fn members_elsewhere_see_the_current_timer_and_not_a_lost_one() {
         let mut two = TwoCells::new();
         let (near, far) = users_in_different_cells(&two);
         let conversation = direct(near, far);
-        let set = |millis| SetTimer { by: user(near), conversation, ttl: Ttl::try_from(millis).ok() };
+        let set = |millis| client(user(near), SetTimer::new(conversation, Ttl::try_from(millis).ok()));
         two.send(near, far, "one");
         two.home(conversation.home()).apply(set(kept));
         let entries = two.home(conversation.home()).log.len();
@@ -45,7 +46,7 @@ fn members_elsewhere_see_the_current_timer_and_not_a_lost_one() {
         two.start_restore(conversation.home(), entries);
         two.finish_restore();
         let SessionStart::Fresh { snapshot, .. } = two.home(user(far).placement()).open(far, None) else { panic!() };
-        assert_eq!(snapshot.conversations[0].ttl, set(kept).ttl);
+        assert_eq!(Action::from(SetTimer::new(conversation, snapshot.conversations[0].ttl)), set(kept).action);
     }
 }
 
@@ -171,13 +172,7 @@ fn large_group(two: &mut TwoCells) -> (ConversationId, String) {
     let id = ConversationId::group(&maker, mid);
     let users: Vec<_> = (0..300).map(|number| user(&format!("m{number}"))).collect();
     let far = users.iter().find(|user| !two.home(id.home()).state.owns(user.placement())).unwrap().to_string();
-    two.home(id.home()).apply(MakeGroup {
-        creator: maker,
-        mid,
-        name: "trip".to_owned(),
-        history: GroupHistory::All,
-        users,
-    });
+    two.home(id.home()).apply(client(maker, MakeGroup::new(mid, "trip".to_owned(), GroupHistory::All, users)));
     two.deliver(0);
     (id, far)
 }
@@ -220,13 +215,7 @@ fn a_group_is_listed_again_although_the_delivery_that_rewinds_it_has_only_old_ev
     let mut two = TwoCells::new();
     let (maker, mid, users) = (user("alice"), MessageId::from_u128(1), ["bob", "carol", "dave"].map(user).to_vec());
     let id = ConversationId::group(&maker, mid);
-    two.home(id.home()).apply(MakeGroup {
-        creator: maker,
-        mid,
-        name: "trip".to_owned(),
-        history: GroupHistory::All,
-        users,
-    });
+    two.home(id.home()).apply(client(maker, MakeGroup::new(mid, "trip".to_owned(), GroupHistory::All, users)));
     (0..3).for_each(|_| drop(two.send_to_group(id, "alice", &"long".repeat(200))));
     let entries = two.home(id.home()).log.len();
     two.send_to_group(id, "alice", "lost");

@@ -2,6 +2,7 @@
 
 mod random;
 
+use crate::record::*;
 use std::collections::BTreeSet;
 
 use cell_types::restore::{RestoreStage, RestoreStep, Revocation};
@@ -285,11 +286,11 @@ fn a_mailbox_that_begins_empty_gets_a_head_for_a_long_history() {
     let mid = (1..).map(MessageId::from_u128).find(is_present).unwrap();
     let (group, users) = (ConversationId::group(&user(near), mid), vec![user(far), user("eve")]);
     let cell = two.home(home);
-    cell.apply(MakeGroup { creator: user(near), mid, name: "trip".to_owned(), history: GroupHistory::All, users });
+    cell.apply(client(user(near), MakeGroup::new(mid, "trip".to_owned(), GroupHistory::All, users)));
     (0..1_001).for_each(|_| drop(cell.send_to_group(group, near, "hello")));
     cell.apply(members(near, group, MemberChange::Remove, &["eve"]));
     cell.send_many(near, far, 1_001);
-    cell.apply(SetTimer { by: user(near), conversation: id, ttl: Ttl::try_from(60_000).ok() });
+    cell.apply(client(user(near), SetTimer::new(id, Ttl::try_from(60_000).ok())));
     two.deliver(0);
     two.start_restore(user(far).placement(), 0);
     two.finish_restore();

@@ -1,5 +1,6 @@
 //! Events that retention removes before their delivery to another cell, and moves after retention.
 
+use crate::record::*;
 use std::time::Duration;
 
 use super::*;
@@ -75,7 +76,7 @@ fn membership_changes_are_delivered_however_old_they_are() {
     let (maker, mid, history) = (user("alice"), MessageId::from_u128(1), GroupHistory::All);
     let id = ConversationId::group(&maker, mid);
     let users = ["bob", "carol", "dave"].map(user).to_vec();
-    two.home(id.home()).apply(MakeGroup { creator: maker, mid, name: "trip".to_owned(), history, users });
+    two.home(id.home()).apply(client(maker, MakeGroup::new(mid, "trip".to_owned(), history, users)));
     two.deliver(0);
     two.send_to_group(id, "alice", "old");
     for removed in ["carol", "dave", "bob"] {

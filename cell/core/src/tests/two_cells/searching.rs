@@ -3,6 +3,7 @@
 use super::erasing::{erase_from, holds, overview};
 use super::*;
 use crate::ConversationOverview;
+use crate::record::*;
 use crate::view::Counterpart;
 
 /// Searches as the administration tools do.
@@ -24,13 +25,7 @@ fn ids(found: &[ConversationOverview]) -> Vec<ConversationId> {
 fn group(two: &mut TwoCells, number: u128, with: &str) -> ConversationId {
     let (maker, mid, users) = (user("bob"), MessageId::from_u128(number), vec![user(with)]);
     let id = ConversationId::group(&maker, mid);
-    two.home(id.home()).apply(MakeGroup {
-        creator: maker,
-        mid,
-        name: "trip".to_owned(),
-        history: GroupHistory::All,
-        users,
-    });
+    two.home(id.home()).apply(client(maker, MakeGroup::new(mid, "trip".to_owned(), GroupHistory::All, users)));
     id
 }
 
@@ -49,7 +44,7 @@ fn a_search_finds_exactly_what_a_healthy_home_knows() {
         }
     }
     for (by, whom) in [("alice", "dave"), ("eve", "alice")] {
-        two.home(direct(by, whom).home()).apply(Block { by: user(by), user: user(whom), on: true });
+        two.home(direct(by, whom).home()).apply(client(user(by), Block::new(user(whom), true)));
     }
     two.deliver(0);
     let known = overview(&mut two, "alice").conversations;

@@ -45,41 +45,34 @@ impl TwoCells {
     fn team(&mut self, key: &str, others: usize) -> ConversationId {
         let users =
             FOUR[1..].iter().map(|name| user(name)).chain((0..others).map(|n| user(&format!("u{n}")))).collect();
-        let create = CreateGroup {
-            mid: MessageId::from_u128(1),
-            name: key.to_owned(),
-            history: GroupHistory::Join,
-            users,
-            owner: Some(user("alice")),
-            key: Some(key.to_owned()),
-            data: None,
-            left_out: Vec::new(),
-        };
-        let id = create.conversation();
-        assert_eq!(
-            self.home(id.home()).apply(Command::from(BackendCommand::CreateGroup(create))),
-            Reply::Created { conversation: id }
+        let create = Change::new(
+            Actor::Backend(Some(user("alice"))),
+            MakeGroup {
+                key: Some(key.to_owned()),
+                ..MakeGroup::new(MessageId::from_u128(1), key.to_owned(), GroupHistory::Join, users)
+            },
         );
+        let id = create.conversation().unwrap();
+        assert_eq!(self.home(id.home()).apply(Command::from(create)), Reply::Created { conversation: id });
         id
     }
 
     fn reply_in(&mut self, id: ConversationId, from: &str, text: &str, re: Option<Cseq>) -> Reply {
         let home = self.home(id.home());
-        let send = SendMessage { to: Recipient::Conversation(id), re, ..home.message(from, from, text) };
-        home.apply(Command::Send(send))
+        let send = Sending { to: Recipient::Conversation(id), re, ..home.message(from, from, text) };
+        home.apply(Command::from(send))
     }
 
-    fn write(&mut self, mid: Option<u128>, write: Write) -> Reply {
-        let key = write.conversation().map_or(write.user().placement(), ConversationId::home);
-        let command = crate::Command::from(Identified { mid: mid.map(MessageId::from_u128), write });
+    fn write(&mut self, mid: Option<u128>, write: Change) -> Reply {
+        let key = write.home().unwrap();
+        let command = Command::from(Change { mid: mid.map(MessageId::from_u128), ..write });
         std::iter::repeat_with(|| self.home(key).apply(command.clone()))
             .find(|reply| *reply != Reply::InProgress)
             .unwrap()
     }
 
     fn mark(&mut self, name: &str, conversation: ConversationId) -> Reply {
-        let arrange = Arrange { user: user(name), conversation, mute_until: None, archived: None };
-        self.write(None, Write::Arrange(arrange, Marks { marked: Some(true), notify: None }))
+        self.write(None, client(user(name), Arrange { marked: Some(true), ..Arrange::new(conversation) }))
     }
 
     /// The user's list, read in pages of two.
@@ -128,18 +121,12 @@ fn a_late_retry_gets_its_first_answer_and_undoes_nothing() {
     let writes = |on: bool| {
         let change = AmendKind::React { reaction: "+1".parse().unwrap(), on };
         [
-            Write::React(Amend { by: by.clone(), conversation, cseq, change }),
-            Write::Pin(Pin { by: by.clone(), conversation, cseq, on }),
-            Write::SetTimer(SetTimer { by: by.clone(), conversation, ttl: Ttl::try_from(u64::from(on) * 60_000).ok() }),
-            Write::Block(Block { by: by.clone(), user: user("bob"), on }),
-            Write::Arrange(
-                Arrange { user: by.clone(), conversation, mute_until: None, archived: Some(on) },
-                Marks::default(),
-            ),
-            Write::ShowPresence(ShowPresence {
-                user: by.clone(),
-                to: if on { Audience::Nobody } else { Audience::Everybody },
-            }),
+            client(by.clone(), Amend::new(conversation, cseq, change)),
+            client(by.clone(), Pin::new(conversation, cseq, on)),
+            client(by.clone(), SetTimer::new(conversation, Ttl::try_from(u64::from(on) * 60_000).ok())),
+            client(by.clone(), Block::new(user("bob"), on)),
+            client(by.clone(), Arrange { archived: Some(on), ..Arrange::new(conversation) }),
+            client(by.clone(), ShowPresence::new(if on { Audience::Nobody } else { Audience::Everybody })),
         ]
     };
     for (mid, (off, on)) in (1..).zip(writes(false).into_iter().zip(writes(true))) {
@@ -163,7 +150,7 @@ fn a_read_clears_an_earlier_mark_but_not_a_later_one() {
     two.reply_in(conversation, "alice", "1", None);
     two.deliver(0);
     for name in FOUR {
-        let read = MarkRead { reader: user(name), conversation, upto: Cseq::new(1) };
+        let read = client(user(name), MarkRead::new(conversation, Cseq::new(1)));
         two.home(conversation.home()).apply(read.clone());
         two.pass(1);
         two.mark(name, conversation);
@@ -186,7 +173,7 @@ fn reading_everything_reaches_the_peers() {
     }
     two.deliver(0);
 
-    assert_eq!(two.write(Some(1), Write::ReadAll(ReadAll { user: user("alice"), tag: None })), Reply::Done);
+    assert_eq!(two.write(Some(1), client(user("alice"), ReadAll::new(None))), Reply::Done);
 
     assert_eq!(two.matching("alice", &ListFilter::default()).1, 0);
     two.deliver(1);
@@ -232,7 +219,7 @@ fn each_notice_is_on_one_page_and_a_newcomer_sees_none_from_before() {
         two.home(id.home()).apply(members("alice", id, MemberChange::Add, &[name]));
         two.reply_in(id, "alice", "1", None);
     }
-    two.write(None, Write::SetTimer(SetTimer { by: user("alice"), conversation: id, ttl: Ttl::try_from(60_000).ok() }));
+    two.write(None, client(user("alice"), SetTimer::new(id, Ttl::try_from(60_000).ok())));
 
     let mut places = |name, page, limit| -> Vec<u64> {
         two.history_of(name, id, page, limit).unwrap().notices.iter().map(|notice| notice.after.get()).collect()
@@ -258,7 +245,7 @@ fn an_empty_history_has_its_notices_until_it_is_cleared() {
 
     two.reply_in(id, "alice", "1", None);
     add(&mut two, "u2");
-    two.home(id.home()).apply(Clear { by: user("bob"), conversation: id, upto: Cseq::new(1) });
+    two.home(id.home()).apply(client(user("bob"), Clear::new(id, Cseq::new(1))));
     assert_eq!(count(&mut two, HistoryPage::Newest), 0);
     add(&mut two, "u3");
     assert_eq!(count(&mut two, HistoryPage::Newest), 1);
@@ -275,7 +262,7 @@ fn a_change_to_a_message_from_when_the_group_was_small_reaches_the_devices() {
 
         let edit = AmendKind::Edit { mid: MessageId::from_u128(99), body: body("1") };
         for (cseq, change, counts) in [(1, edit, (3, 2)), (2, AmendKind::Delete, (2, 1))] {
-            two.home(id.home()).apply(Amend { by: user("alice"), conversation: id, cseq: Cseq::new(cseq), change });
+            two.home(id.home()).apply(client(user("alice"), Amend::new(id, Cseq::new(cseq), change)));
             two.deliver(0);
             let state = |entry: crate::stored::MailboxEntry| match entry.kind {
                 MailboxKind::Summary { summary, .. } => Some((summary.unread, summary.mentions)),

@@ -2,23 +2,16 @@
 
 use std::sync::Arc;
 
-use cell_admin::users::{BackupNote, ErasedConversation, ErasedPart, Leaders, Page, Undelivered, UserDetails};
-use cell_api::op::{Request, UserOp, UserStep};
+use cell_admin::users::{Leaders, UserStep};
+use cell_api::op::{Request, UserOp};
 use cell_protocol::{ErrorCode, Failure};
-use cell_types::{ConversationId, Cseq, PlacementKey, UserId};
+use cell_types::UserId;
 use futures_util::future::try_join_all;
 use serde::de::DeserializeOwned;
 
 use crate::cluster::rpc::Router;
 
 pub(super) struct Cluster(pub(super) Arc<Router>);
-
-impl Cluster {
-    async fn call_step<T: DeserializeOwned>(&self, user: &UserId, step: UserStep) -> Result<T, Failure> {
-        let op = UserOp::Step(step);
-        self.0.call(op.placement(user), Request::User(user.clone(), op)).await?.parse()
-    }
-}
 
 impl Leaders for Cluster {
     type Error = Failure;
@@ -27,51 +20,16 @@ impl Leaders for Cluster {
         Failure::new(ErrorCode::Unavailable, format!("{what} from another replica is malformed: {error}"))
     }
 
-    async fn revoke_tokens(&mut self, user: &UserId) -> Result<BackupNote, Failure> {
-        self.call_step(user, UserStep::Revoke).await
-    }
-
-    async fn describe_user(&mut self, user: &UserId, after: Option<ConversationId>) -> Result<UserDetails, Failure> {
-        self.call_step(user, UserStep::Describe { after }).await
-    }
-
-    async fn list_undelivered(&mut self, user: &UserId, from: PlacementKey) -> Result<Undelivered, Failure> {
-        self.call_step(user, UserStep::Undelivered { from }).await
-    }
-
-    async fn list_messages(&mut self, user: &UserId, of: ConversationId, after: Option<u64>) -> Result<Page, Failure> {
-        self.call_step(user, UserStep::Messages { of, after }).await
-    }
-
-    async fn list_members(&mut self, user: &UserId, of: ConversationId, after: Option<u64>) -> Result<Page, Failure> {
-        self.call_step(user, UserStep::Members { of, after }).await
-    }
-
-    async fn erase_conversations(
-        &mut self,
-        user: &UserId,
-        parts: &[(ConversationId, Cseq)],
-    ) -> Result<Vec<ErasedPart>, Failure> {
-        let steps: Vec<_> =
-            parts.iter().map(|&(of, after)| self.call_step(user, UserStep::EraseConversation { of, after })).collect();
-        try_join_all(steps).await
-    }
-
-    async fn erase_user(&mut self, user: &UserId, of: &[ErasedConversation]) -> Result<BackupNote, Failure> {
-        if of.is_empty() {
-            return self.call_step(user, UserStep::EraseUser).await;
-        }
-        let forget = |&ErasedConversation { conversation, incarnation, eseq, cseq }| {
-            self.call_step::<BackupNote>(user, UserStep::Forget { conversation, incarnation, eseq, cseq })
-        };
-        try_join_all(of.iter().map(forget).collect::<Vec<_>>()).await.map(|_| BackupNote::Stored)
+    async fn steps<T: DeserializeOwned>(&mut self, user: &UserId, steps: Vec<UserStep>) -> Result<Vec<T>, Failure> {
+        let call = |step: UserStep| self.0.call(step.placement(user), Request::User(user.clone(), UserOp::Step(step)));
+        try_join_all(steps.into_iter().map(call).collect::<Vec<_>>()).await?.iter().map(|json| json.parse()).collect()
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use cell_admin::users::{Counterpart, Remainder, UserConversation};
-    use cell_types::{Audience, Eseq, Timestamp};
+    use cell_admin::users::*;
+    use cell_types::{Audience, ConversationId, Cseq, Eseq, PlacementKey, Timestamp};
 
     use super::*;
 

@@ -1,61 +1,35 @@
-//! One leader's part in revoking, exporting or erasing a user. The admin port and the server API both call this module,
-//! and [`cell_admin::Users`] describes each call.
+//! One leader's part in revoking, exporting or erasing a user: the [`UserStep`]s of the admin port and the server API.
 
 use std::sync::Arc;
 
 use cell_admin::users::{
-    Counterpart, DeadPush, ErasedConversation, ErasedPart, Page, Remainder, SearchResults, Undelivered,
-    UserConversation, UserDetails,
+    BackupNote, Counterpart, DeadPush, ErasedConversation, ErasedPart, Page, Remainder, SearchResults, StepCall,
+    Undelivered, UserConversation, UserDetails, UserStep,
 };
-use cell_api::model;
+use cell_api::{Json, Outcome, model};
 use cell_backup::{Note, NoteKind};
 use cell_core::record::{
-    EraseConversation, EraseUser, ErasedUpto, ErasureCommand, ForgetConversation, ReplayPushes, RevokeTokens,
+    Action, Actor, Change, EraseConversation, EraseUser, ErasedUpto, FenceUser, ForgetConversation, ReplayPushes,
+    RevokeTokens,
 };
 use cell_core::stored::{Message, Profile, ProfileFields};
 use cell_core::view::OwnSettings;
-use cell_core::{Attachment, Command, Erased, Rejection, Reply, SentMessages, State};
+use cell_core::{Attachment, Erased, Rejection, Reply, SentMessages, State};
 use cell_gateway::token::CLOCK_SKEW_MAX;
-use cell_raft::{Replica, Unavailable};
+use cell_protocol::{ErrorCode, Failure};
+use cell_raft::Replica;
 use cell_types::{ConversationId, Cseq, DeviceId, FileInfo, Level, PlacementKey, Timestamp, UserId};
 use serde_json::{Value, json};
 
+use crate::chat::home::refusal::{electing, refusal, unavailable};
 use crate::chat::home::{Home, convert};
 use crate::durability::backup::{Backups, Refused};
-use crate::durability::cold;
 
 /// Messages per page, the same as for clients.
 const PAGE_LEN: usize = cell_protocol::limits::HISTORY_LIMIT_MAX as usize;
 
 /// A message on the admin port must stay below 4 MiB.
 const PAGE_BYTES_MAX: usize = 512 << 10;
-
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum Error {
-    #[error(transparent)]
-    Unavailable(#[from] Unavailable),
-    #[error(transparent)]
-    Cold(cold::Error),
-    #[error(transparent)]
-    Rejected(#[from] Rejection),
-    /// `chatctl` recognizes this by its first four words.
-    #[error("the change took effect, but a restore could undo it, because its note is not in the backup store ({0})")]
-    NoteMissing(Refused),
-    #[error("the user's home cell did not answer: {0}")]
-    Home(cell_protocol::Failure),
-    #[error("unexpected reply from the cell: {0:?}")]
-    Unexpected(Box<Reply>),
-}
-
-impl From<cold::Error> for Error {
-    fn from(error: cold::Error) -> Self {
-        if let cold::Error::Unavailable(error) = error { Self::Unavailable(error) } else { Self::Cold(error) }
-    }
-}
-
-impl Error {
-    const NOT_LEADER: Self = Self::Unavailable(Unavailable::NotLeader { leader: None });
-}
 
 pub(crate) struct UserData {
     home: Arc<Home>,
@@ -65,26 +39,54 @@ pub(crate) struct UserData {
 
 impl UserData {
     pub(crate) fn new(home: Arc<Home>, backups: Arc<Backups>) -> Self {
-        Self { replica: home.replica.clone(), home, backups }
+        Self { replica: home.leader.replica.clone(), home, backups }
     }
 
-    pub(crate) async fn revoke_tokens(&self, user: UserId, device: Option<DeviceId>) -> Result<Timestamp, Error> {
+    pub(crate) async fn step(&self, StepCall { user, step, before }: StepCall) -> Outcome {
+        Ok(match step {
+            UserStep::Revoke => Json::of(&self.revoke(user, None).await?.1),
+            UserStep::RevokeTokens { device } => Json::of(&self.revoke(user, device).await?),
+            UserStep::Describe { after } => Json::of(&self.describe_user(user, after).await?),
+            UserStep::Undelivered { from } => Json::of(&self.list_undelivered(user, from).await?),
+            UserStep::Search { from } => Json::of(&self.search_conversations(user, from).await?),
+            UserStep::Messages { of, after } => Json::of(&self.list_messages(user, of, after).await?),
+            UserStep::Members { of, after } => Json::of(&self.list_members(user, of, after).await?),
+            UserStep::EraseConversation { of, after } => {
+                Json::of(&self.erase_conversation(user, of, after, before).await?)
+            }
+            UserStep::Forget { conversation, incarnation, eseq, cseq } => {
+                self.run(ForgetConversation::new(user.clone(), conversation, ErasedUpto { incarnation, eseq, cseq }))
+                    .await?;
+                self.run(EraseUser { user, before }).await?;
+                Json::of(&BackupNote::Stored)
+            }
+            UserStep::EraseUser => Json::of(&self.erase_user(user, before).await?),
+            UserStep::DeadPushes => Json::of(&self.dead_pushes(user).await?),
+            UserStep::ReplayPushes => Json::of(&self.run(ReplayPushes::new(user)).await.map(drop)?),
+        })
+    }
+
+    /// Fails without its note, because a restore could undo it.
+    pub(super) async fn revoke_tokens(&self, user: UserId, device: Option<DeviceId>) -> Result<Timestamp, Failure> {
+        match self.revoke(user, device).await? {
+            (before, BackupNote::Stored) => Ok(before),
+            (_, BackupNote::Missing(why)) => {
+                Err(Failure::new(ErrorCode::Unavailable, format!("{why}; repeat the request")))
+            }
+        }
+    }
+
+    async fn revoke(&self, user: UserId, device: Option<DeviceId>) -> Result<(Timestamp, BackupNote), Failure> {
         let skew_millis = u64::try_from(CLOCK_SKEW_MAX.as_millis()).expect("some seconds");
-        let revoke = RevokeTokens { user: user.clone(), device: device.clone(), skew_millis };
-        let before = match self.propose(Command::RevokeTokens(revoke)).await? {
-            Reply::Revoked { before } => before,
-            other => return Err(Error::Unexpected(Box::new(other))),
+        let Reply::Revoked { before } = self.run(RevokeTokens::new(user.clone(), device.clone(), skew_millis)).await?
+        else {
+            unreachable!("a revocation is answered with its time")
         };
         let kind = NoteKind::Revocation { device, skew_millis };
-        self.store_note(Note { time: before.minus(CLOCK_SKEW_MAX), user, kind }).await?;
-        Ok(before)
+        Ok((before, self.store_note(Note { time: before.minus(CLOCK_SKEW_MAX), user, kind }).await?))
     }
 
-    pub(crate) async fn describe_user(
-        &self,
-        user: UserId,
-        after: Option<ConversationId>,
-    ) -> Result<UserDetails, Error> {
+    async fn describe_user(&self, user: UserId, after: Option<ConversationId>) -> Result<UserDetails, Failure> {
         let cell_core::UserOverview { devices, shown_to, profile, banned_until, conversations, next } =
             self.read(|state| state.user_overview(&user, after)).await?;
         let profile = profile.map(|stored| serde_json::to_string(&render_profile(user, stored)));
@@ -93,75 +95,61 @@ impl UserData {
         Ok(UserDetails { devices, shown_to, profile, banned_until, conversations, next })
     }
 
-    pub(crate) async fn list_undelivered(&self, user: UserId, from: PlacementKey) -> Result<Undelivered, Error> {
+    async fn list_undelivered(&self, user: UserId, from: PlacementKey) -> Result<Undelivered, Failure> {
         // Fences first, so that no delivery is written after the list has been read.
         let is_fenced = self.fence(&user).await?;
         let (conversations, next) = self.read(|state| state.undelivered(&user, from)).await?;
         if is_fenced {
-            self.home.sweep_soon().await;
+            self.home.sweeper.sweep_soon().await;
         }
         Ok(Undelivered { conversations, next })
     }
 
     /// Makes this cell refuse the user's revoked tokens. Returns false if none was revoked recently.
-    async fn fence(&self, user: &UserId) -> Result<bool, Error> {
-        let request = self.home.router.call_record(user, cell_api::op::RecordOp::RevokedBefore);
-        let before: Timestamp = request.await.map_err(Error::Home)?;
+    async fn fence(&self, user: &UserId) -> Result<bool, Failure> {
+        let request = self.home.leader.router.call_record(user, cell_api::op::RecordOp::RevokedBefore);
+        let before: Timestamp = request.await.map_err(|failure| Failure { is_misrouted: false, ..failure })?;
         let is_recent = before > self.replica.time().minus(cell_core::FENCE_LIFETIME);
         let last_revoked = before.minus(std::time::Duration::from_millis(1));
         if is_recent && self.replica.read(|state| state.is_fenced(user, last_revoked)) != Some(true) {
-            self.propose(ErasureCommand::Fence(user.clone(), before).into()).await?;
+            self.run(FenceUser::new(user.clone(), before)).await?;
         }
         Ok(is_recent)
     }
 
-    pub(crate) async fn search_conversations(
-        &self,
-        user: UserId,
-        from: ConversationId,
-    ) -> Result<SearchResults, Error> {
+    async fn search_conversations(&self, user: UserId, from: ConversationId) -> Result<SearchResults, Failure> {
         let cell_core::ConversationScan { conversations, next } =
             self.read(|state| state.find_conversations(&user, from)).await?;
         Ok(SearchResults { conversations: conversations.into_iter().map(conversation).collect(), next })
     }
 
-    pub(crate) async fn list_messages(
-        &self,
-        user: UserId,
-        of: ConversationId,
-        after: Option<u64>,
-    ) -> Result<Page, Error> {
+    async fn list_messages(&self, user: UserId, of: ConversationId, after: Option<u64>) -> Result<Page, Failure> {
         let after = Cseq::new(after.unwrap_or_default());
         self.read(|state| messages(state, &user, of, after)).await
     }
 
-    pub(crate) async fn list_members(
-        &self,
-        user: UserId,
-        of: ConversationId,
-        after: Option<u64>,
-    ) -> Result<Page, Error> {
+    async fn list_members(&self, user: UserId, of: ConversationId, after: Option<u64>) -> Result<Page, Failure> {
         let members = self.read(|state| Ok(if_exists(state.exported_members(&user, of, after)?))).await?;
         let members = members.unwrap_or(cell_core::Page { items: Vec::new(), next: None });
         let next = members.next;
         Ok(Page { frame: convert::frame(convert::members(of, members)), next })
     }
 
-    pub(crate) async fn erase_conversation(
+    async fn erase_conversation(
         &self,
         user: UserId,
         of: ConversationId,
         after: Cseq,
         before: Option<Timestamp>,
-    ) -> Result<ErasedPart, Error> {
-        let erase = EraseConversation { user, conversation: of, after };
+    ) -> Result<ErasedPart, Failure> {
+        let erase = EraseConversation { before, ..EraseConversation::new(user, of, after) };
         let may_hide = self.replica.level() >= Level::UNREADABLE_HISTORY;
-        let hide = || self.propose(ErasureCommand::WithoutSealed(erase.clone(), before).into());
-        let reply = if self.home.cold.query(|state| state.is_erasing_sealed(&erase.user, of)).await? {
+        let hide = || self.run(EraseConversation { hides_sealed: true, ..erase.clone() });
+        let reply = if self.home.leader.cold.query(|state| state.is_erasing_sealed(&erase.user, of)).await? {
             hide().await
         } else {
-            match self.erase_by_thawing(erase.clone(), before).await {
-                Err(Error::Cold(error)) if may_hide && !matches!(error, cold::Error::Rejected(_)) => {
+            match self.erase_by_thawing(erase.clone()).await {
+                Err(error) if may_hide && error.code == ErrorCode::Unavailable && !error.is_misrouted => {
                     tracing::warn!(%error, conversation = %of, "an erasure hides sealed history until that can be read");
                     hide().await
                 }
@@ -174,13 +162,13 @@ impl UserData {
                 let erased = ErasedConversation { conversation: of, incarnation, eseq, cseq };
                 Ok(ErasedPart { messages, reactions, rest: next.map_or(Remainder::Nothing(erased), Remainder::After) })
             }
-            other => Err(Error::Unexpected(Box::new(other))),
+            _ => unreachable!("an erasure is answered with its result"),
         }
     }
 
-    async fn erase_by_thawing(&self, erase: EraseConversation, before: Option<Timestamp>) -> Result<Reply, Error> {
+    async fn erase_by_thawing(&self, erase: EraseConversation) -> Result<Reply, Failure> {
         let skip = |state: &State| state.skip_sealed(&erase.user, erase.conversation, erase.after);
-        let (after, is_skipping) = self.home.cold.query(skip).await?;
+        let (after, is_skipping) = self.home.leader.cold.query(skip).await?;
         if is_skipping {
             return Ok(Reply::Erased(Erased {
                 next: Some(after),
@@ -189,49 +177,22 @@ impl UserData {
                 upto: ErasedUpto::default(),
             }));
         }
-        let erase = EraseConversation { after, ..erase };
-        self.propose(match before {
-            Some(before) => ErasureCommand::RepeatInConversation(erase, before).into(),
-            None => Command::EraseConversation(erase),
-        })
-        .await
+        self.run(EraseConversation { after, ..erase }).await
     }
 
-    pub(crate) async fn erase_user(
-        &self,
-        user: UserId,
-        conversations: Vec<ErasedConversation>,
-        before: Option<Timestamp>,
-    ) -> Result<(), Error> {
-        // An erasure ends with a call that names no conversation.
-        let is_last_step = conversations.is_empty();
-        let forget = |ErasedConversation { conversation, incarnation, eseq, cseq }| {
-            let upto = ErasedUpto { incarnation, eseq, cseq };
-            Command::ForgetConversation(ForgetConversation { user: user.clone(), conversation, upto })
+    async fn erase_user(&self, user: UserId, before: Option<Timestamp>) -> Result<BackupNote, Failure> {
+        self.run(EraseUser { user: user.clone(), before }).await?;
+        let read = |state: &State| Ok(state.erased_before(&user)?.map(|recorded| (state.log_time(), recorded)));
+        let (now, recorded) = self.replica.query(read).ok_or_else(electing)?.map_err(refusal)?;
+        // A repetition compares the note's time with the recorded one.
+        let (time, kind) = match before {
+            Some(before) => (now, NoteKind::RepeatedErasure(before)),
+            None => (if recorded == Timestamp::default() { now } else { recorded }, NoteKind::Erasure),
         };
-        for result in self.replica.propose_many(conversations.into_iter().map(forget).collect()).await {
-            into_result(result)?;
-        }
-        let erase = EraseUser { user: user.clone() };
-        let command = match before {
-            Some(before) => ErasureCommand::RepeatAtHome(erase, before).into(),
-            None => Command::EraseUser(erase),
-        };
-        while self.propose(command.clone()).await? == Reply::InProgress {}
-        if is_last_step {
-            let read = |state: &State| Ok(state.erased_before(&user)?.map(|recorded| (state.log_time(), recorded)));
-            let (now, recorded) = self.replica.query(read).ok_or(Error::NOT_LEADER)??;
-            // A repetition compares the note's time with the recorded one.
-            let (time, kind) = match before {
-                Some(before) => (now, NoteKind::RepeatedErasure(before)),
-                None => (if recorded == Timestamp::default() { now } else { recorded }, NoteKind::Erasure),
-            };
-            self.store_note(Note { time, user, kind }).await?;
-        }
-        Ok(())
+        self.store_note(Note { time, user, kind }).await
     }
 
-    pub(crate) async fn dead_pushes(&self, user: UserId) -> Result<Vec<DeadPush>, Error> {
+    async fn dead_pushes(&self, user: UserId) -> Result<Vec<DeadPush>, Failure> {
         let dead = self.read(|state| state.dead_pushes(&user)).await?;
         let push = |dead: cell_core::stored::DeadPush| {
             let cell_core::stored::DeadPush { device, conversation, at, reason: why, .. } = dead;
@@ -240,36 +201,28 @@ impl UserData {
         Ok(dead.into_iter().map(push).collect())
     }
 
-    pub(crate) async fn replay_pushes(&self, user: UserId) -> Result<(), Error> {
-        self.propose(Command::ReplayPushes(ReplayPushes { user })).await.map(drop)
-    }
-
     /// Makes a restore repeat a change that is already applied.
-    async fn store_note(&self, note: Note) -> Result<(), Error> {
-        self.backups.note(note).await.map_err(|refused| match refused {
-            Refused::NotLeader => Error::NOT_LEADER,
-            why => Error::NoteMissing(why),
-        })
+    async fn store_note(&self, note: Note) -> Result<BackupNote, Failure> {
+        match self.backups.note(note).await {
+            Ok(()) => Ok(BackupNote::Stored),
+            Err(Refused::NotLeader) => Err(electing()),
+            Err(why) => Ok(BackupNote::Missing(format!(
+                "the change took effect, but a restore could undo it, because its note is not in the backup store ({why})"
+            ))),
+        }
     }
 
-    async fn propose(&self, command: Command) -> Result<Reply, Error> {
-        into_result(Ok(self.home.cold.propose(command).await?))
+    async fn run(&self, action: impl Into<Action>) -> Result<Reply, Failure> {
+        self.home.executor.run(Change::new(Actor::Administrator, action)).await
     }
 
     /// Performs a linearizable read.
     async fn read<T>(
         &self,
         query: impl FnMut(&State) -> Result<Result<T, Rejection>, cell_core::Error>,
-    ) -> Result<T, Error> {
-        self.replica.read_index().await?;
-        Ok(self.home.cold.query(query).await??)
-    }
-}
-
-fn into_result(outcome: Result<Reply, Unavailable>) -> Result<Reply, Error> {
-    match outcome? {
-        Reply::Rejected(rejection) => Err(rejection.into()),
-        reply => Ok(reply),
+    ) -> Result<T, Failure> {
+        self.replica.read_index().await.map_err(|error| unavailable(&error))?;
+        self.home.leader.cold.query(query).await?.map_err(refusal)
     }
 }
 

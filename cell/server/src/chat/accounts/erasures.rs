@@ -8,17 +8,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cell_admin::users::{Erased, Erasure, ErasureOutcome};
-use cell_core::record::{Account, AccountChange};
-use cell_core::{Command, ErasureState, Reply};
+use cell_core::ErasureState;
+use cell_core::record::{Account, AccountChange, Actor, Change};
 use cell_protocol::Failure;
+use cell_raft::Unavailable;
 use cell_raft::runtime::spawn;
-use cell_raft::{Replica, Unavailable};
 use cell_types::UserId;
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 
 use super::cluster::Cluster;
-use crate::cluster::rpc::Router;
+use crate::chat::home::Home;
 
 const CHECK_PERIOD: Duration = Duration::from_millis(500);
 
@@ -34,31 +34,29 @@ enum Error {
     Step(#[from] Failure),
     #[error("{0}")]
     NoteMissing(String),
-    #[error("failed to read or record the job's state: {0}")]
+    #[error("failed to read the job's state: {0}")]
     Record(#[from] Unavailable),
 }
 
-/// Runs until the process exits.
-pub(super) async fn run(replica: Replica, router: Arc<Router>) {
+/// Runs for one term.
+pub(super) async fn run(home: Arc<Home>) {
     // A job's task ends when its sender is dropped, and closes the channel when it ends.
     let mut jobs = BTreeMap::<UserId, oneshot::Sender<()>>::new();
     loop {
         sleep(CHECK_PERIOD).await;
-        let is_leader = replica.status().borrow().term_led().is_some();
-        let running = if is_leader { replica.query(|state| state.running_erasures(JOBS_MAX)) } else { None };
-        let running = running.unwrap_or_default();
+        let running = home.leader.replica.query(|state| state.running_erasures(JOBS_MAX)).unwrap_or_default();
         jobs.retain(|user, job| running.contains(user) && !job.is_closed());
         for user in running {
-            jobs.entry(user).or_insert_with_key(|user| start(replica.clone(), router.clone(), user.clone()));
+            jobs.entry(user).or_insert_with_key(|user| start(home.clone(), user.clone()));
         }
     }
 }
 
-fn start(replica: Replica, router: Arc<Router>, user: UserId) -> oneshot::Sender<()> {
+fn start(home: Arc<Home>, user: UserId) -> oneshot::Sender<()> {
     let (job, cancelled) = oneshot::channel();
     spawn(async move {
         let passes = async {
-            while let Err(error) = pass(&replica, router.clone(), &user).await {
+            while let Err(error) = pass(&home, &user).await {
                 tracing::warn!(%user, %error, "failed to finish an erasure; will retry");
                 sleep(RETRY_AFTER).await;
             }
@@ -73,7 +71,8 @@ fn start(replica: Replica, router: Arc<Router>, user: UserId) -> oneshot::Sender
 }
 
 /// If the job is still running afterwards, it is started again: here after a further request, and elsewhere after a move.
-async fn pass(replica: &Replica, router: Arc<Router>, user: &UserId) -> Result<(), Error> {
+async fn pass(home: &Home, user: &UserId) -> Result<(), Error> {
+    let (replica, router) = (&home.leader.replica, home.leader.router.clone());
     // A leader that lags must not repeat a job that is done: the ID may be in use again.
     replica.read_index().await?;
     let Some(Ok(ErasureState::Running { since, requests })) = replica.query(|state| state.erasure(user)) else {
@@ -90,10 +89,9 @@ async fn pass(replica: &Replica, router: Arc<Router>, user: &UserId) -> Result<(
     if let Some(why) = erasure.missing_note() {
         return Err(Error::NoteMissing(why.to_owned()));
     }
-    let finish = Account { user: user.clone(), change: AccountChange::FinishErasure { requests } };
-    if replica.propose(Command::Account(finish)).await? == Reply::Done {
-        let Erased { conversations, messages, reactions } = erasure.erased;
-        tracing::info!(%user, conversations, messages, reactions, "erased a user");
-    }
+    let finish = Account::new(user.clone(), AccountChange::FinishErasure { requests });
+    home.executor.run(Change::new(Actor::Administrator, finish)).await?;
+    let Erased { conversations, messages, reactions } = erasure.erased;
+    tracing::info!(%user, conversations, messages, reactions, "erased a user");
     Ok(())
 }

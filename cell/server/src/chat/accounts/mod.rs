@@ -22,7 +22,7 @@ use cell_types::UserId;
 use crate::chat::home::Home;
 use crate::cluster::rpc::Router;
 use crate::common::application::TokenSigner;
-use crate::common::vital;
+use crate::common::workers::{Worker, Workers};
 use crate::durability::backup::Backups;
 use data::UserData;
 
@@ -47,10 +47,10 @@ pub(crate) struct Accounts {
 }
 
 impl Accounts {
-    /// Also starts the task that runs erasure jobs while this replica leads.
-    pub(crate) fn start(parts: Parts) -> Arc<Self> {
+    /// Also adds the worker that runs erasure jobs.
+    pub(crate) fn start(parts: Parts, workers: &Workers) -> Arc<Self> {
         let Parts { replica, home, router, backups, cluster, token_signer } = parts;
-        vital::spawn(erasures::run(replica.clone(), router.clone()));
+        workers.add(Worker::for_term("erasures", &home, |home, _| erasures::run(home)));
         let data = UserData::new(home.clone(), backups);
         Arc::new(Self { replica, home, router, data, cluster, token_signer })
     }

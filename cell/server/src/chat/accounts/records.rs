@@ -12,9 +12,13 @@ impl Accounts {
     pub(super) async fn serve_record(&self, account: &UserId, op: RecordOp) -> Outcome {
         let home = &self.home;
         Ok(match op {
-            RecordOp::RevokedBefore => Json::of(&home.read_confirmed(|state| state.revoked_before(account)).await?),
-            RecordOp::ErasedBefore => Json::of(&home.read_confirmed(|state| state.erased_before(account)).await?),
-            RecordOp::PushOwner => Json::of(&home.read_confirmed(|state| state.push_owner(account)).await?),
+            RecordOp::RevokedBefore => {
+                Json::of(&home.leader.read_confirmed(|state| state.revoked_before(account)).await?)
+            }
+            RecordOp::ErasedBefore => {
+                Json::of(&home.leader.read_confirmed(|state| state.erased_before(account)).await?)
+            }
+            RecordOp::PushOwner => Json::of(&home.leader.read_confirmed(|state| state.push_owner(account)).await?),
             RecordOp::ClaimPush(owner) => self.claim_push(account, owner).await.map(|()| Json::EMPTY)?,
             RecordOp::ReleasePush(address) => {
                 self.change(account, AccountChange::ReleasePush { address }).await.map(|()| Json::EMPTY)?
@@ -25,7 +29,7 @@ impl Accounts {
     /// The previous owner is forgotten only after it has released the address, so a failure at any step can be repeated.
     async fn claim_push(&self, address: &UserId, owner: UserId) -> Result<(), Failure> {
         loop {
-            let expected = self.home.read_confirmed(|state| state.push_owner(address)).await?;
+            let expected = self.home.leader.read_confirmed(|state| state.push_owner(address)).await?;
             match &expected {
                 Some(current) if *current == owner => return Ok(()),
                 Some(previous) => self.router.update_record(previous, RecordOp::ReleasePush(address.clone())).await?,

@@ -1,21 +1,19 @@
 //! Executes a request about one user at the responsible leader.
 
-use cell_admin::users::{BackupNote, ErasedConversation};
+use cell_admin::users::StepCall;
 use cell_api::model::{self, ErasureState};
-use cell_api::op::{UserOp, UserStep};
+use cell_api::op::UserOp;
 use cell_api::{Json, Outcome};
-use cell_core::record::{Account, AccountChange};
+use cell_core::State;
+use cell_core::record::{Account, AccountChange, Actor, Change};
 use cell_core::stored::ProfileFields;
-use cell_core::{Command, State};
 use cell_gateway::home::parse_cursor;
 use cell_protocol::limits::SERVER_FRAME_LEN_MAX;
 use cell_protocol::{ErrorCode, Failure};
-use cell_raft::Unavailable;
 use cell_types::{ListFilter, Timestamp, UserId};
 
 use super::Accounts;
-use super::data::{Error, render_profile};
-use crate::chat::home::backend::refusal;
+use super::data::render_profile;
 use crate::chat::home::convert::parse_position;
 use crate::common::render;
 
@@ -23,7 +21,6 @@ impl Accounts {
     pub(crate) async fn serve(&self, user: UserId, op: UserOp) -> Outcome {
         match op {
             UserOp::SetProfile { name, avatar, data } => {
-                self.home.check_space()?;
                 self.change(&user, AccountChange::SetProfile(ProfileFields { name, avatar, data })).await?;
                 self.profile(user).await
             }
@@ -37,12 +34,13 @@ impl Accounts {
             }
             UserOp::Blocks { cursor, limit } => {
                 let from = parse_position(cursor)?;
-                let page = self.home.read_confirmed(|state| state.blocked_users(&user, from, limit as usize)).await?;
+                let page =
+                    self.home.leader.read_confirmed(|state| state.blocked_users(&user, from, limit as usize)).await?;
                 Ok(Json::of(&model::Blocks { users: page.users, next: page.next.map(|next| next.to_string()) }))
             }
-            UserOp::Unread => {
-                Ok(Json::of(&model::Unread { unread: self.home.read_confirmed(|state| state.unread_of(&user)).await? }))
-            }
+            UserOp::Unread => Ok(Json::of(&model::Unread {
+                unread: self.home.leader.read_confirmed(|state| state.unread_of(&user)).await?,
+            })),
             UserOp::IssueToken { ttl_ms } => self.issue_token(&user, ttl_ms).await,
             UserOp::Revoke { device } => {
                 Ok(Json::of(&model::Revocation { valid_from: self.data.revoke_tokens(user, device).await? }))
@@ -54,14 +52,14 @@ impl Accounts {
                 Ok(Json::of(&model::Erasure { state: ErasureState::Running }))
             }
             UserOp::Erasure => self.erasure(&user).await,
-            UserOp::Search(search) => self.home.search_user_for_backend(&user, search).await,
-            UserOp::Step(step) => Ok(self.step(user, step).await?),
+            UserOp::Search(search) => self.home.searcher.search_user_for_backend(&user, search).await,
+            UserOp::Step(step) => self.data.step(StepCall::new(user, step)).await,
             UserOp::Record(op) => self.serve_record(&user, op).await,
         }
     }
 
     pub(super) async fn change(&self, user: &UserId, change: AccountChange) -> Result<(), Failure> {
-        self.home.commit(Command::Account(Account { user: user.clone(), change })).await.map(drop)
+        self.home.executor.run(Change::new(Actor::Backend(None), Account::new(user.clone(), change))).await.map(drop)
     }
 
     async fn ban(&self, user: &UserId, until: Timestamp) -> Outcome {
@@ -69,7 +67,7 @@ impl Accounts {
     }
 
     async fn profile(&self, user: UserId) -> Outcome {
-        let stored = self.home.read_confirmed(|state| state.profile(&user)).await?;
+        let stored = self.home.leader.read_confirmed(|state| state.profile(&user)).await?;
         Ok(Json::of(&render_profile(user, stored)))
     }
 
@@ -85,7 +83,7 @@ impl Accounts {
             }
             Ok(Ok(profiles))
         };
-        Ok(Json::of(&self.home.read_confirmed(read).await?))
+        Ok(Json::of(&self.home.leader.read_confirmed(read).await?))
     }
 
     async fn conversations(&self, user: &UserId, filter: &ListFilter, cursor: Option<String>, limit: u32) -> Outcome {
@@ -93,7 +91,7 @@ impl Accounts {
         let after = parse_cursor(cursor.as_deref()).map_err(|_| invalid())?.map(cell_types::Useq::new);
         let read =
             |state: &State| state.matching_conversations(user, filter, after, limit as usize, SERVER_FRAME_LEN_MAX);
-        let page = self.home.read_confirmed(read).await?;
+        let page = self.home.leader.read_confirmed(read).await?;
         let convs = page.conversations.into_iter().map(render::conversation).collect();
         Ok(Json::of(&model::UserConversations {
             convs,
@@ -103,10 +101,10 @@ impl Accounts {
     }
 
     async fn erasure(&self, user: &UserId) -> Outcome {
-        let state = match self.home.read_confirmed(|state| state.erasure(user)).await? {
+        let state = match self.home.leader.read_confirmed(|state| state.erasure(user)).await? {
             // `chatctl users erase` requests no job, but records its end.
             cell_core::ErasureState::NotRequested
-                if self.home.read_confirmed(|state| state.erased_before(user)).await?.as_millis() > 0 =>
+                if self.home.leader.read_confirmed(|state| state.erased_before(user)).await?.as_millis() > 0 =>
             {
                 ErasureState::Done
             }
@@ -115,47 +113,5 @@ impl Accounts {
             cell_core::ErasureState::Done => ErasureState::Done,
         };
         Ok(Json::of(&model::Erasure { state }))
-    }
-
-    async fn step(&self, user: UserId, step: UserStep) -> Result<Json, Error> {
-        let data = &self.data;
-        Ok(match step {
-            UserStep::Revoke => note_outcome(data.revoke_tokens(user, None).await)?,
-            UserStep::Describe { after } => Json::of(&data.describe_user(user, after).await?),
-            UserStep::Undelivered { from } => Json::of(&data.list_undelivered(user, from).await?),
-            UserStep::Messages { of, after } => Json::of(&data.list_messages(user, of, after).await?),
-            UserStep::Members { of, after } => Json::of(&data.list_members(user, of, after).await?),
-            UserStep::EraseConversation { of, after } => {
-                Json::of(&data.erase_conversation(user, of, after, None).await?)
-            }
-            UserStep::Forget { conversation, incarnation, eseq, cseq } => note_outcome(
-                data.erase_user(user, vec![ErasedConversation { conversation, incarnation, eseq, cseq }], None).await,
-            )?,
-            UserStep::EraseUser => note_outcome(data.erase_user(user, Vec::new(), None).await)?,
-        })
-    }
-}
-
-/// An erasure continues when a backup note cannot be stored, and handles the missing note at its end.
-fn note_outcome<T>(outcome: Result<T, Error>) -> Result<Json, Error> {
-    match outcome {
-        Ok(_) => Ok(Json::of(&BackupNote::Stored)),
-        Err(error @ Error::NoteMissing(_)) => Ok(Json::of(&BackupNote::Missing(error.to_string()))),
-        Err(error) => Err(error),
-    }
-}
-
-impl From<Error> for Failure {
-    fn from(error: Error) -> Self {
-        match error {
-            Error::Rejected(rejection) => refusal(rejection),
-            Error::Home(failure) => Self { is_misrouted: false, ..failure },
-            Error::Unavailable(Unavailable::Overloaded) => Self::new(ErrorCode::SlowDown, error.to_string()),
-            Error::Cold(error) => error.into(),
-            Error::Unavailable(_) => Self::misrouted(error.to_string()),
-            Error::NoteMissing(_) | Error::Unexpected(_) => {
-                Self::new(ErrorCode::Unavailable, format!("{error}; repeat the request"))
-            }
-        }
     }
 }

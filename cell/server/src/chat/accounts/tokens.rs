@@ -24,7 +24,7 @@ impl Accounts {
             let detail = "this cluster uses an external identity provider, so only that can issue tokens";
             return Err(Failure::new(ErrorCode::Conflict, detail));
         };
-        let valid_from = self.home.read_confirmed(|state| state.tokens_valid_from(user)).await?;
+        let valid_from = self.home.leader.read_confirmed(|state| state.tokens_valid_from(user)).await?;
         let Dates { wait, issued_at_s, expires_at_s } = dates(self.replica.time(), valid_from, ttl);
         if !wait.is_zero() {
             sleep(wait).await;

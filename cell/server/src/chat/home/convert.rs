@@ -21,7 +21,7 @@ use crate::common::render;
 const ENVELOPE_LEN: usize = 220;
 
 /// A mailbox entry as its user sees it.
-pub(super) fn event(useq: Useq, entry: &MailboxEntry) -> Event {
+pub(crate) fn event(useq: Useq, entry: &MailboxEntry) -> Event {
     Event { useq, covers: 1, kind: event_kind(&entry.kind) }
 }
 
@@ -113,7 +113,7 @@ fn amended(
 }
 
 /// The approximate size of an entry as a frame, which counts against a session's window.
-pub(super) fn frame_len(entry: &MailboxEntry) -> usize {
+pub(crate) fn frame_len(entry: &MailboxEntry) -> usize {
     match &entry.kind {
         MailboxKind::Message { message, .. } => {
             let reaction = |(user, reaction): &(UserId, Reaction)| user.as_str().len() + reaction.as_str().len() + 8;
@@ -132,7 +132,7 @@ pub(super) fn frame_len(entry: &MailboxEntry) -> usize {
 }
 
 /// The approximate size of a `head` with its inline messages.
-pub(super) fn head_len(head: &EventKind) -> usize {
+pub(crate) fn head_len(head: &EventKind) -> usize {
     let EventKind::InlineHead { messages, .. } = head else { return ENVELOPE_LEN };
     ENVELOPE_LEN + messages.iter().map(view_len).sum::<usize>()
 }
@@ -144,7 +144,7 @@ fn view_len(message: &cell_protocol::Message) -> usize {
 /// The [`frame_len`] of consecutive entries. It is 0 for an entry that a later one supersedes, which the client does
 /// not need: a large group's newest `head` implies all earlier ones, and so does a conversation's newest `state`.
 /// A streamed message that already has its final body implies the `edit` that brought it.
-pub(super) fn frame_lens(entries: &[(Useq, Arc<MailboxEntry>)]) -> Vec<usize> {
+pub(crate) fn frame_lens(entries: &[(Useq, Arc<MailboxEntry>)]) -> Vec<usize> {
     let (mut groups, mut states) = (HashSet::new(), HashSet::new());
     let streamed: HashSet<_> = entries
         .iter()
@@ -170,25 +170,25 @@ pub(super) fn frame_lens(entries: &[(Useq, Arc<MailboxEntry>)]) -> Vec<usize> {
     lens
 }
 
-pub(super) fn snapshot(at: Useq, page: ConversationPage, shown_to: Audience) -> Snapshot {
+pub(crate) fn snapshot(at: Useq, page: ConversationPage, shown_to: Audience) -> Snapshot {
     let unread = Some(page.unread);
     let (conversations, next) = conversations(page);
     Snapshot { at, conversations, next, shown_to, unread }
 }
 
-pub(super) fn conversation_list(page: ConversationPage) -> Answer {
+pub(crate) fn conversation_list(page: ConversationPage) -> Answer {
     let unread = Some(page.unread);
     let (conversations, next) = conversations(page);
     Answer::Conversations { conversations, next, unread }
 }
 
 /// The approximate size of a message in a frame.
-pub(super) fn message_bytes(message: &Message) -> usize {
+pub(crate) fn message_bytes(message: &Message) -> usize {
     ENVELOPE_LEN + message.body.as_ref().map_or(0, |body| body.as_bytes().len())
 }
 
 /// The approximate size of the messages or members in an answer.
-pub(super) fn body_bytes(answer: &Answer) -> usize {
+pub(crate) fn body_bytes(answer: &Answer) -> usize {
     match answer {
         Answer::Page { messages, notices, .. } => {
             messages.iter().map(view_len).sum::<usize>() + ENVELOPE_LEN * notices.len()
@@ -225,13 +225,13 @@ pub(crate) fn members(conversation: ConversationId, page: Page<(UserId, MemberRo
 }
 
 /// A message that was read was also delivered. Groups do not track delivery separately.
-pub(super) fn receipts(conversation: ConversationId, page: Page<ReadUpto>) -> Answer {
+pub(crate) fn receipts(conversation: ConversationId, page: Page<ReadUpto>) -> Answer {
     let receipt = |ReadUpto { user, read }| ReceiptView { user, read, delivered: read };
     let receipts = page.items.into_iter().map(receipt).collect();
     Answer::Receipts { conversation, receipts, next: next(page.next) }
 }
 
-pub(super) fn why(why: FreshReason) -> WhyFresh {
+pub(crate) fn why(why: FreshReason) -> WhyFresh {
     match why {
         FreshReason::New => WhyFresh::New,
         FreshReason::Trimmed => WhyFresh::Trimmed,
@@ -240,7 +240,7 @@ pub(super) fn why(why: FreshReason) -> WhyFresh {
     }
 }
 
-pub(super) fn history_page(page: cell_protocol::Page) -> HistoryPage {
+pub(crate) fn history_page(page: cell_protocol::Page) -> HistoryPage {
     match page {
         cell_protocol::Page::Newest => HistoryPage::Newest,
         cell_protocol::Page::Before(cseq) => HistoryPage::Before(cseq),
@@ -258,7 +258,7 @@ pub(crate) fn history(conversation: ConversationId, page: HistoryPage, history: 
 }
 
 /// The same without `t` and `id`, for the server API.
-pub(super) fn history_json(conversation: ConversationId, page: HistoryPage, history: History) -> Raw {
+pub(crate) fn history_json(conversation: ConversationId, page: HistoryPage, history: History) -> Raw {
     let more = render::more(page, &history);
     let (messages, notices) = page_views(conversation, history);
     render::raw(|out| write_page(conversation, &messages, more, &notices, out))
@@ -275,11 +275,11 @@ pub(crate) fn sent_messages(conversation: ConversationId, sent: &SentMessages) -
     page(conversation, sent.messages.clone(), PageMore::OneWay(sent.next.is_some()))
 }
 
-pub(super) fn page(conversation: ConversationId, messages: Vec<Message>, more: PageMore) -> Answer {
+pub(crate) fn page(conversation: ConversationId, messages: Vec<Message>, more: PageMore) -> Answer {
     Answer::Page { conversation, messages: render::message_views(conversation, messages), more, notices: Vec::new() }
 }
 
-pub(super) fn profiles(profiles: Vec<Profile>) -> Answer {
+pub(crate) fn profiles(profiles: Vec<Profile>) -> Answer {
     let opaque = |json: Raw| Body::from_checked(json.get().to_owned().into());
     let view =
         |Profile { user, rev, name, avatar, data }| ProfileView { user, rev, name, avatar, data: data.map(opaque) };

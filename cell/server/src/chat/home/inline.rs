@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cell_api::Outcome;
 use cell_api::op::{Json, Request, Tail};
 use cell_core::cold::faulted;
 use cell_gateway::home::FromHome;
@@ -19,7 +18,7 @@ use cell_types::{ConversationId, Cseq, Eseq, Useq, UserKey};
 use tokio::time::timeout;
 
 use super::convert;
-use super::service::Home;
+use super::sessions::Sessions;
 use super::table::SessionKey;
 
 /// The session's other events wait as long, so this is little more than a round trip between busy cells.
@@ -72,7 +71,7 @@ impl Head {
     }
 }
 
-impl Home {
+impl Sessions {
     pub(super) fn send_inline(self: &Arc<Self>, held: HeldHeads) {
         for (head, readers) in held {
             let home = self.clone();
@@ -81,12 +80,6 @@ impl Home {
                 home.release(head, &readers, &messages);
             });
         }
-    }
-
-    /// Executes a [`Request::Tail`] at the group's home. The response is a `page` frame.
-    pub(crate) async fn serve_tail(&self, Tail { conversation, readers, after, upto }: Tail) -> Outcome {
-        let messages = self.read_confirmed(|state| state.tail(conversation, &readers, after, upto)).await?;
-        Ok(Json(convert::frame(convert::page(conversation, messages, PageMore::OneWay(false))).into()))
     }
 
     async fn fetch_tail(&self, head: Head, readers: &[Reader]) -> Option<Vec<Message>> {
@@ -108,13 +101,17 @@ impl Home {
 
     /// `None` unless this cell is the group's home. The read needs no confirmation: the messages precede the `head` in this replica's log.
     fn read_own_tail(&self, Tail { conversation, readers, after, upto }: &Tail) -> Option<Answer> {
-        let messages =
-            self.replica.query(|state| faulted(state.tail(*conversation, readers, *after, *upto)))?.ok()?.ok()?;
+        let messages = self
+            .leader
+            .replica
+            .query(|state| faulted(state.tail(*conversation, readers, *after, *upto)))?
+            .ok()?
+            .ok()?;
         Some(convert::page(*conversation, messages, PageMore::OneWay(false)))
     }
 
     async fn request_tail(&self, tail: Tail) -> Option<Answer> {
-        let outcome = timeout(FETCH_MAX, self.router.call(tail.conversation.home(), Request::Tail(tail))).await;
+        let outcome = timeout(FETCH_MAX, self.leader.router.call(tail.conversation.home(), Request::Tail(tail))).await;
         let Json(page) = outcome.ok()?.ok()?;
         match parse_server(str::from_utf8(&page).ok()?).ok()? {
             ServerFrame::Answer { answer, .. } => Some(answer),
@@ -130,7 +127,7 @@ impl Home {
             if subscription.on_appended(*useq) {
                 let kind = head.event(*after, messages);
                 subscription.record_sent(*useq, convert::head_len(&kind));
-                self.meters.events_sent(1);
+                self.leader.meters.events_sent(1);
                 let events = vec![Event { useq: *useq, covers: 1, kind }];
                 subscription.sink.push(FromHome::Events { session: session_key.1, events });
             }

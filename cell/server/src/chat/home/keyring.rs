@@ -6,9 +6,14 @@ use std::time::Duration;
 use cell_core::Command;
 use cell_core::record::RetireSigningKey;
 use cell_core::stored::SigningKey;
+use cell_raft::Replica;
 use cell_raft::seams::Entropy;
-use cell_types::Timestamp;
+use cell_types::{Backoff, Timestamp};
 use ed25519_dalek::SigningKey as Ed25519;
+
+use crate::common::workers::Worker;
+
+const CHECK_PAUSE: Backoff = Backoff::from_millis(1_000, 1_000);
 
 /// A key signs for this long, and is then replaced by the next one.
 const SIGN_FOR: Duration = Duration::from_secs(30 * 24 * 3600);
@@ -32,6 +37,18 @@ pub struct KeyGenerator {
 impl KeyGenerator {
     pub fn new(entropy: Arc<dyn Entropy>, has_other_cells: bool) -> Self {
         Self { entropy, has_other_cells }
+    }
+
+    pub(crate) fn into_worker(self, replica: Replica) -> Worker {
+        Worker::periodic("keyring", &Arc::new((self, replica)), CHECK_PAUSE, async |own: Arc<(Self, Replica)>| {
+            let (generator, replica) = &*own;
+            replica.read_index().await?;
+            let known = replica.query(|state| state.signing_keys());
+            match known.and_then(|known| generator.next_step(&known, replica.time())) {
+                Some(step) => replica.propose(step).await.map(drop),
+                None => Ok(()),
+            }
+        })
     }
 
     /// The next change that the leader has to make to the keys, if any.

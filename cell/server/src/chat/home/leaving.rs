@@ -15,7 +15,7 @@ use tokio::task::yield_now;
 use tokio::time::Instant;
 
 use super::reply_sink::LinkId;
-use super::service::Home;
+use super::sessions::Sessions;
 use super::subscription::Subscription;
 use super::table::SessionKey;
 use super::update_buffer::UpdateBuffer;
@@ -23,9 +23,9 @@ use super::update_buffer::UpdateBuffer;
 /// The sessions that are processed before other tasks run: a millisecond or two of work.
 const SESSIONS_AT_A_TIME: usize = 256;
 
-impl Home {
+impl Sessions {
     /// Removes the sessions of a gateway's broken link. They return over its next link.
-    pub fn drop_link(self: &Arc<Self>, link: LinkId) {
+    pub(super) fn drop_link(self: &Arc<Self>, link: LinkId) {
         let mut inner = self.lock();
         inner.presence.forget_link(link);
         let (home, session_keys) = (self.clone(), inner.table.close_link(link));
@@ -41,7 +41,7 @@ impl Home {
         inner.ownership.begin(KeyRange::ALL, Instant::now());
         // If this replica leads again already, watchers have returned by now. They are asked to watch again once it has
         // caught up.
-        if !self.is_leader() {
+        if !self.leader.is_leader() {
             let presence = take(&mut inner.presence);
             spawn(run_blocking(move || drop(presence)));
         }
@@ -51,11 +51,12 @@ impl Home {
 
     /// Redirects the sessions of ranges that have moved to their new home. Their watchers are redirected by the next
     /// presence pass.
-    pub(super) async fn evict_moved_sessions(self: Arc<Self>) {
-        let mut changes = self.cell_changes();
-        let mut before: Option<Vec<OwnedRange>> = None;
+    pub(super) async fn evict_moved(self: Arc<Self>) {
+        let mut changes = self.leader.cell_changes();
+        let mut before = self.leader.replica.read(|state| state.ranges().to_vec());
+        changes.mark_changed();
         while changes.changed().await.is_ok() {
-            let Some(ranges) = self.replica.read(|state| state.ranges().to_vec()) else { continue };
+            let Some(ranges) = self.leader.replica.read(|state| state.ranges().to_vec()) else { continue };
             let continued = continued(&ranges, before.as_deref().unwrap_or_default());
             let session_keys = self.lock().table.sessions_in(&outside(&continued));
             let home = self.clone();
@@ -66,8 +67,7 @@ impl Home {
                     redirect((session_key, removed));
                 }
             }));
-            // The range may have been split or merged since, or frozen before this process started. False positives are
-            // harmless.
+            // The range may have been split or merged since. False positives are harmless.
             let was_aborted = |(range, epoch): &&OwnedRange| {
                 before.as_ref().is_none_or(|before| {
                     before.iter().any(|(known, earlier)| known.overlaps(*range) && earlier < epoch)
@@ -82,7 +82,7 @@ impl Home {
 
     /// Resumes a range whose move was aborted. Reads, watches, acks and pushes had no effect while it was frozen.
     async fn resume_after_freeze(self: Arc<Self>, range: KeyRange) {
-        if let Some(pushes) = self.pushes() {
+        if let Some(pushes) = &self.pushes {
             pushes.scan(range);
         }
         // Sessions that tried to open meanwhile are about to retry.

@@ -1,21 +1,22 @@
 //! The home of users and conversations: the service that a cell's leader provides to sessions, wherever their gateways
 //! are.
 
-mod accounts;
 mod acks;
-pub(crate) mod backend;
-mod background;
 pub(crate) mod convert;
 
+pub(crate) mod caller;
+pub(crate) mod executor;
 mod fair_queue;
 mod files;
+pub mod leader;
+mod profiles;
+mod sessions;
 pub(crate) use self::files::trash;
 
 mod inline;
 mod keyring;
 mod leaving;
 mod loads;
-mod membership;
 mod opening;
 mod ownership;
 mod pacing;
@@ -24,7 +25,7 @@ mod pipeline;
 mod presence;
 mod push_registration;
 mod quota;
-mod refusal;
+pub(crate) mod refusal;
 mod relay;
 mod reply_sink;
 mod revoking;
@@ -41,9 +42,9 @@ mod table;
 mod update_buffer;
 
 pub use keyring::KeyGenerator;
+pub use pacing::Limits;
 pub use reply_sink::{LinkId, ReplySink};
-pub(crate) use service::Parts;
-pub use service::{Home, HomeSlot, Limits, Stats};
+pub use service::{Home, HomeSlot, Stats};
 
 #[cfg(test)]
 mod tests;

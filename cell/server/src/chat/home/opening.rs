@@ -11,10 +11,10 @@ use cell_types::planted::{Planted, is_planted};
 use cell_types::{Cursor, Useq};
 
 use super::convert;
-use super::pipeline::cost::READ;
 use super::reply_sink::{LinkId, ReplySink};
 use super::revoking::refusal;
-use super::service::Home;
+use super::scheduler::READ;
+use super::sessions::Sessions;
 use super::subscription::{Subscriber, Subscription};
 use super::table::{InsertOutcome, SessionKey};
 use super::update_buffer::DeviceUpdate;
@@ -25,7 +25,7 @@ use super::update_buffer::DeviceUpdate;
 /// milliseconds of work.
 pub(super) const OPENINGS_MAX: usize = 2_048;
 
-impl Home {
+impl Sessions {
     pub(super) fn open(self: &Arc<Self>, link: LinkId, sink: &Arc<dyn ReplySink>, open: Open) {
         // Checked first, so that the session cannot replace one with a valid token.
         let admission = self.admission(&open);
@@ -86,7 +86,7 @@ impl Home {
         if self.lock().table.get_mut(session_key).is_none_or(|now| now.attempt != open.attempt) {
             return;
         }
-        if let Err(error) = self.confirm().await {
+        if let Err(error) = self.leader.confirm().await {
             tracing::debug!(%error, "failed to open a session: the cell is unavailable");
             self.not_now(session_key, open.attempt);
             return;
@@ -103,7 +103,7 @@ impl Home {
             OpenFrom::Sent { ep, sent, .. } => Some(Cursor { ep, useq: sent }),
         };
         let query = |state: &State| self.scheduler.timed(&open.user, || state.open_session(&open.user, cursor));
-        let opening = match self.replica.query(query) {
+        let opening = match self.leader.replica.query(query) {
             Some(Ok(opening)) => opening,
             Some(Err(rejection)) => {
                 tracing::debug!(%rejection, "session rejected");
@@ -129,7 +129,7 @@ impl Home {
                     matches!(open.from, OpenFrom::Sent { .. }) && self.has_ack(&open.user, &open.device, acked);
                 {
                     let mut inner = self.lock();
-                    let super::service::Inner { table, acks, updates, .. } = &mut *inner;
+                    let super::sessions::Inner { table, acks, updates, .. } = &mut *inner;
                     // The session was closed or replaced while it was opening, so no gateway waits for the answer.
                     let Some(subscription) = table.get_mut(session_key).filter(|now| now.attempt == open.attempt)
                     else {
@@ -172,7 +172,7 @@ impl Home {
         if !open.is_stream || sent == acked {
             return None;
         }
-        let devices = self.replica.query(|state| state.mailbox_bounds(&open.user))?.devices;
+        let devices = self.leader.replica.query(|state| state.mailbox_bounds(&open.user))?.devices;
         let (_, written) = devices.into_iter().find(|(device, _)| *device == open.device)?;
         (acked < written && written <= sent).then_some(written)
     }

@@ -13,7 +13,19 @@ use tokio::time::Instant;
 
 use super::quota::DailyQuota;
 use super::refusal::too_fast;
-use super::service::Limits;
+
+/// The limits per user and per conversation.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Limits {
+    /// The most concurrent connections of one user. `None` means unlimited.
+    pub user_connections_max: Option<NonZeroU32>,
+    /// The most messages per second in one conversation. `None` means unlimited.
+    pub conversation_rate: Option<NonZeroU32>,
+    /// Short bodies count against a user's rate of copies too.
+    pub counts_all_copies: bool,
+    /// The most megabytes of one user's messages per day. `None` means unlimited.
+    pub user_daily_mb: Option<NonZeroU32>,
+}
 
 /// The bytes of one body, summed over all mailboxes, that are free unless `userRate` is set: 1 KiB for 256 members, 64
 /// KiB for four.
@@ -50,12 +62,14 @@ pub(super) struct Cost {
     copies: u64,
     /// The bytes that count against the quota.
     bytes: u64,
+    /// The cell's volume stores them.
+    is_stored: bool,
 }
 
 impl Cost {
     /// The writer, and the bytes that the cell stores.
-    pub(super) fn stored(self) -> (cell_types::PlacementKey, u64) {
-        (self.writer.placement, self.bytes)
+    pub(super) fn stored(self) -> Option<(cell_types::PlacementKey, u64)> {
+        self.is_stored.then_some((self.writer.placement, self.bytes))
     }
 }
 
@@ -85,17 +99,22 @@ impl Pacing {
         mailboxes: usize,
     ) -> Cost {
         let copies = (len * mailboxes).saturating_sub(self.free_bytes).div_ceil(UNIT_BYTES) as u64;
-        Cost { conversation, writer, copies, bytes: (len * mailboxes.max(1)) as u64 }
+        Cost { conversation, writer, copies, bytes: (len * mailboxes.max(1)) as u64, is_stored: true }
     }
 
     /// The cost of bytes that a short command makes the cell store: evidence, or thawed history.
     pub(super) const fn cost_of_bytes(writer: UserKey, bytes: u64) -> Cost {
-        Cost { conversation: None, writer, copies: bytes.div_ceil(UNIT_BYTES as u64), bytes }
+        Cost { conversation: None, writer, copies: bytes.div_ceil(UNIT_BYTES as u64), bytes, is_stored: true }
     }
 
     /// The cost of a file, which is stored once and counts only against the quota.
     pub(super) const fn cost_of_file(writer: UserKey, bytes: u64) -> Cost {
-        Cost { conversation: None, writer, copies: 0, bytes }
+        Cost { conversation: None, writer, copies: 0, bytes, is_stored: false }
+    }
+
+    /// The cost of the backend's message, to which only the conversation's rate applies.
+    pub(super) const fn cost_of_backend(conversation: ConversationId) -> Cost {
+        Cost { conversation: Some(conversation), writer: UserKey::FIRST, copies: 0, bytes: 0, is_stored: false }
     }
 
     pub(super) fn counts_messages(&self) -> bool {
@@ -134,7 +153,10 @@ impl Pacing {
                 )
             })?;
         }
-        let taken = self.quota().map_or(Ok(()), |mut quota| quota.take(cost.writer, cost.bytes, now));
+        let taken = self
+            .quota()
+            .filter(|_| cost.bytes > 0)
+            .map_or(Ok(()), |mut quota| quota.take(cost.writer, cost.bytes, now));
         taken.map_err(|wait| {
             undo(cost.copies);
             let wait_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
@@ -145,17 +167,10 @@ impl Pacing {
         })
     }
 
-    /// Counts a message of the backend, to which only the conversation's rate applies.
-    pub(super) fn take_message(&self, conversation: ConversationId) -> Result<(), Failure> {
+    fn take_message(&self, conversation: ConversationId) -> Result<(), Failure> {
         let now_ms = u64::try_from(self.since.elapsed().as_millis()).unwrap_or(u64::MAX);
         let taken = self.messages.as_ref().map_or(Ok(()), |rates| rates.take(conversation, now_ms));
         taken.map_err(|wait_ms| too_fast(wait_ms, "message rate limit exceeded for this conversation; retry later"))
-    }
-
-    pub(super) fn refund_message(&self, conversation: ConversationId) {
-        if let Some(rates) = &self.messages {
-            rates.refund(&conversation, 1);
-        }
     }
 
     fn quota(&self) -> Option<MutexGuard<'_, DailyQuota>> {
@@ -164,8 +179,8 @@ impl Pacing {
 
     /// Refunds the cost of a command that had no effect.
     pub(super) fn refund(&self, cost: Cost) {
-        if let Some(conversation) = cost.conversation {
-            self.refund_message(conversation);
+        if let Some((rates, conversation)) = self.messages.as_ref().zip(cost.conversation) {
+            rates.refund(&conversation, 1);
         }
         self.copies.refund(&cost.writer, cost.copies);
         if let Some(mut quota) = self.quota() {

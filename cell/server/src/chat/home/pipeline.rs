@@ -1,104 +1,187 @@
-//! The path of a session's command through the leader. Each step has one file:
+//! The path of a session's command through the leader:
 //!
-//! 1. `admit` refuses what cannot succeed now, without reading the state.
-//! 2. `screen` applies permissions and the before-send hook. It may hold the command.
-//! 3. `schedule` gives each user a fair share of the cell, by the estimates of `cost`.
-//! 4. `propose` puts a write into the log, and passes a read to `query`.
-//! 5. `deliver` sends the effects of applied entries to the sessions.
+//! 1. `admit` refuses what cannot succeed now, nearly always without reading the state.
+//! 2. `parse` turns a write into a [`Change`].
+//! 3. `screen` applies permissions and the before-send hook. It may hold the change.
+//! 4. The scheduler gives each user a fair share of the cell, by the estimates of `cost`.
+//! 5. The [`Executor`] writes a change, and `query` answers a read.
 //!
-//! **Invariant:** a command that no step holds reaches the log before [`Home::execute`] returns, so a connection's sends keep their order.
+//! **Invariant:** a command that no step holds reaches the log before [`Pipeline::execute`] returns, so a connection's sends keep their order.
 
-mod admit;
-pub(super) mod cost;
-mod deliver;
-mod propose;
-mod query;
-mod schedule;
+pub(super) mod admit;
+mod cost;
+mod parse;
+pub(super) mod query;
 pub(super) mod screen;
 
-use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
 
-use cell_gateway::home::{FromHome, HomeCommand, RequestId, SessionId, TraceId};
-use cell_protocol::limits::SERVER_FRAME_LEN_MAX;
+use cell_core::Reply;
+use cell_core::record::{Action, Change, SendMessage};
+use cell_core::view::HistoryPage;
+use cell_gateway::home::{FromHome, HomeCommand, RequestId};
 use cell_protocol::{Answer, Failure};
 use cell_raft::runtime::spawn;
 use cell_traces::{Parent, Span};
-use cell_types::{Timestamp, UserId};
-use tokio::time::timeout;
+use cell_types::UserId;
+use cell_types::planted::{Planted, is_planted};
 
-use self::screen::Gate;
-use super::reply_sink::ReplySink;
-use super::service::Home;
+use self::admit::Gate;
+use self::parse::Work;
+use self::query::Queries;
+use self::screen::Screen;
+use super::caller::{Caller, PAGE_BYTES_MAX, Respond};
+use super::convert;
+use super::executor::Executor;
+use super::fair_queue::Cost;
+use super::files::Attachments;
+use super::leader::Leader;
+use super::push_registration::PushRegistrations;
+use super::scheduler::Scheduler;
+use super::sessions::Sessions;
+use super::update_buffer::DeviceUpdate;
 use crate::common::traces;
 
-/// Bytes of the messages of one page. The frame around them must stay below the server's limit.
-pub(super) const PAGE_BYTES_MAX: usize = SERVER_FRAME_LEN_MAX - (128 << 10);
-/// The same for a page of history, which also has up to 256 notices.
-pub(super) const HISTORY_BYTES_MAX: usize = PAGE_BYTES_MAX - (128 << 10);
-
-/// Well below the three seconds after which a gateway considers a silent cell to be down.
-const WORKING_AFTER: Duration = Duration::from_secs(1);
-/// The error of a replica that has stopped. The gateway asks another one.
-pub(super) const STOPPED: &str = "this replica has stopped";
-
-/// Called once, with the result of a command.
-pub(super) type Respond = Box<dyn FnOnce(Result<Answer, Failure>) + Send>;
-
-/// The session that sent a command.
-#[derive(Clone)]
-pub(super) struct Caller {
-    pub(super) sink: Arc<dyn ReplySink>,
-    pub(super) session: SessionId,
-    pub(super) trace: TraceId,
-    pub(super) user: UserId,
-    /// When the token of a write was issued.
-    pub(super) issued_at: Option<Timestamp>,
+pub(super) struct Pipeline {
+    pub(super) leader: Arc<Leader>,
+    pub(super) gate: Gate,
+    pub(super) screen: Arc<Screen>,
+    pub(super) scheduler: Arc<Scheduler>,
+    pub(super) executor: Arc<Executor>,
+    pub(super) queries: Arc<Queries>,
+    pub(super) sessions: Arc<Sessions>,
+    pub(super) attachments: Arc<Attachments>,
+    pub(super) registrations: Arc<PushRegistrations>,
 }
 
 /// A command on its way through the pipeline.
 struct Job {
     caller: Caller,
-    command: HomeCommand,
     span: Option<Parent>,
     respond: Respond,
 }
 
-impl Home {
+impl Pipeline {
     /// Never blocks.
     pub(super) fn execute(self: &Arc<Self>, caller: Caller, request: RequestId, command: HomeCommand) {
-        let job = Job::new(caller, request, command);
-        match self.admit(&job).and_then(|()| self.screen(&job)) {
-            Ok(Gate::Open(verdict)) => self.schedule(job, verdict),
-            Ok(Gate::Held(held)) => drop(spawn(self.clone().schedule_when_cleared(job, *held))),
+        let job = Job::new(caller, request, &command);
+        let permissions = self.leader.application.permissions;
+        match self.gate.admit(&job.caller, &command).and_then(|()| parse::work(&job.caller, command, permissions)) {
+            Ok(Work::Change(change)) => self.screen(job, change),
+            Ok(Work::Query(query)) => {
+                let queries = self.queries.clone();
+                self.schedule(job, cost::of_query(&query), "read", move |caller, respond| {
+                    queries.answer(caller, query, respond)
+                });
+            }
+            Ok(Work::Update(device, acked, watched)) => {
+                (job.respond)(self.sessions.update_connection(
+                    &job.caller.user,
+                    &device,
+                    DeviceUpdate { acked, watched },
+                ));
+            }
             Err(refusal) => (job.respond)(Err(refusal)),
         }
     }
 
-    /// Awaits something outside this cell. If that takes long, it notifies the gateway, which would otherwise consider the cell down.
-    pub(super) async fn with_keepalive<T>(&self, caller: &Caller, work: impl Future<Output = T>) -> T {
-        let mut work = pin!(work);
-        if let Ok(done) = timeout(WORKING_AFTER, &mut work).await {
-            return done;
+    fn screen(self: &Arc<Self>, job: Job, mut change: Change) {
+        match self.screen.check(&job.caller.user, &mut change) {
+            Ok(None) => self.schedule_change(job, change),
+            Ok(Some(held)) => {
+                let (pipeline, Job { caller, span, respond }) = (self.clone(), job);
+                spawn(async move {
+                    let next = |change, respond| {
+                        pipeline.schedule_change(Job { caller: caller.clone(), span, respond }, change)
+                    };
+                    pipeline.screen.release(held, &caller, change, respond, next).await;
+                });
+            }
+            Err(refusal) => (job.respond)(Err(refusal)),
         }
-        if self.is_leader() && !self.replica.status().borrow().is_cut_off {
-            caller.sink.push(FromHome::Working { session: caller.session });
+    }
+
+    fn schedule_change(self: &Arc<Self>, job: Job, change: Change) {
+        let (pipeline, cost) = (self.clone(), cost::of_change(&self.leader, &self.executor, &job.caller.user, &change));
+        self.schedule(job, Some(cost), "commit", move |caller, respond| pipeline.write(caller, change, respond));
+    }
+
+    /// Starts the command when the scheduler allows it. One user's commands keep the order of these calls, and a turn ends with the answer.
+    fn schedule(
+        &self,
+        job: Job,
+        cost: Option<Cost>,
+        name: &'static str,
+        start: impl FnOnce(Caller, Respond) + Send + 'static,
+    ) {
+        let Job { caller, span, respond } = job;
+        let traced = move |respond| traces::end_on_answer(span.and_then(|span| Span::child(span, name)), respond);
+        let Some(cost) = cost else { return start(caller, Box::new(traced(respond))) };
+        self.scheduler.run(&caller.user.clone(), cost, move |turn| match turn {
+            Ok(turn) => {
+                let respond = traced(respond);
+                let respond = move |result: Result<_, _>| {
+                    turn.end(result.as_ref().map_or(0, convert::body_bytes));
+                    respond(result);
+                };
+                start(caller, Box::new(respond));
+            }
+            Err(refusal) => respond(Err(refusal)),
+        });
+    }
+
+    fn write(&self, caller: Caller, change: Change, respond: Respond) {
+        match &change.action {
+            Action::RegisterPush(register) => self.registrations.register(caller, register.clone(), respond),
+            Action::ReserveFile(reserve) => {
+                let (attachments, reserve) = (self.attachments.clone(), reserve.clone());
+                let answer = move |_| {
+                    let it = attachments.reservation(&caller.user, &reserve)?;
+                    Ok(Answer::Upload { conversation: it.conv, file: it.file, url: it.url, exp: it.exp })
+                };
+                self.executor.submit(change, Box::new(move |outcome| respond(outcome.and_then(answer))));
+            }
+            Action::Send(send)
+                if is_planted(Planted::AckBeforeQuorum)
+                    && let Some(guess) = self.guess(&caller.user, send) =>
+            {
+                respond(Ok(guess));
+                self.executor.submit(change, Box::new(drop));
+            }
+            _ => {
+                self.executor.submit(change, Box::new(move |outcome: Result<_, Failure>| respond(outcome.map(answer))))
+            }
         }
-        work.await
+    }
+
+    /// For a planted bug: the answer that a send gets if no other comes first.
+    fn guess(&self, sender: &UserId, send: &SendMessage) -> Option<Answer> {
+        let (replica, conversation) = (&self.leader.replica, send.to.conversation(sender));
+        let newest = replica.query(|state| state.history(sender, conversation, HistoryPage::Newest, 1, PAGE_BYTES_MAX));
+        let last = newest?.ok()?.messages.pop()?;
+        Some(Answer::Sent { conversation, cseq: last.cseq.next(), ts: replica.time(), again: false })
+    }
+}
+
+fn answer(reply: Reply) -> Answer {
+    match reply {
+        Reply::Sent { conversation, cseq, ts, again } => Answer::Sent { conversation, cseq, ts, again },
+        Reply::Amended { revision } => Answer::Amended { rev: revision },
+        Reply::Created { conversation } => Answer::Made { conversation },
+        _ => Answer::Done,
     }
 }
 
 impl Job {
-    fn new(caller: Caller, request: RequestId, command: HomeCommand) -> Self {
+    fn new(caller: Caller, request: RequestId, command: &HomeCommand) -> Self {
         let (sink, session, trace) = (caller.sink.clone(), caller.session, caller.trace);
         tracing::debug!(%trace, "command received");
-        let span = traces::home_span(trace, &command);
+        let span = traces::home_span(trace, command);
         let parent = span.as_ref().map(Span::as_parent);
         let respond = traces::end_on_answer(span, move |result| {
             tracing::debug!(%trace, is_ok = result.is_ok(), "command completed");
             sink.push(FromHome::Response { session, request, result });
         });
-        Self { caller, command, span: parent, respond: Box::new(respond) }
+        Self { caller, span: parent, respond: Box::new(respond) }
     }
 }

@@ -13,7 +13,7 @@ const COLD_RETRY_MS: u64 = 2_000;
 const OUT_OF_ORDER_RETRY_MS: u64 = 100;
 
 /// The queue before the log drains within a few commits.
-pub(super) const OVERLOADED_RETRY_MS: u64 = 250;
+pub(crate) const OVERLOADED_RETRY_MS: u64 = 250;
 
 /// Cells that were down accept their backlog within seconds.
 const BACKLOG_RETRY_MS: u64 = 2_000;
@@ -29,38 +29,47 @@ const DISK_FULL_RETRY_MS: u64 = 5_000;
 
 /// Every command is idempotent (sends and membership changes by their `mid`, read receipts by their maximum), so an
 /// unknown outcome is retried.
-pub(super) fn unavailable(error: &Unavailable) -> Failure {
+pub(crate) fn unavailable(error: &Unavailable) -> Failure {
     match error {
         Unavailable::Overloaded => too_fast(OVERLOADED_RETRY_MS, "the cell is overloaded; retry later"),
-        Unavailable::NotLeader { .. } | Unavailable::Unknown => Failure::misrouted("the cell is electing a leader"),
+        Unavailable::NotLeader { .. } | Unavailable::Unknown => electing(),
     }
 }
 
-pub(super) fn disk_full() -> Failure {
+pub(crate) fn electing() -> Failure {
+    Failure::misrouted("the cell is electing a leader")
+}
+
+/// The gateway asks another replica.
+pub(crate) fn stopped() -> Failure {
+    Failure::misrouted("this replica has stopped")
+}
+
+pub(crate) fn disk_full() -> Failure {
     let message = "the cell's disk is nearly full, so it accepts no new messages; retry later";
     Failure::new(ErrorCode::Unavailable, message).retry_after(DISK_FULL_RETRY_MS)
 }
 
-pub(super) fn blocks_unknown() -> Failure {
+pub(crate) fn blocks_unknown() -> Failure {
     let message = "a cell that must check these users is not responding, so they cannot be added yet; retry later";
     Failure::new(ErrorCode::Unavailable, message).retry_after(BACKLOG_RETRY_MS)
 }
 
-pub(super) fn too_fast(retry_ms: u64, why: &str) -> Failure {
+pub(crate) fn too_fast(retry_ms: u64, why: &str) -> Failure {
     Failure::new(ErrorCode::SlowDown, why).retry_after(retry_ms)
 }
 
 /// The presented token has been revoked.
-pub(super) fn revoked() -> Failure {
+pub(crate) fn revoked() -> Failure {
     Failure::new(ErrorCode::Token, "the token was revoked")
 }
 
-pub(super) fn banned() -> Failure {
+pub(crate) fn banned() -> Failure {
     Failure::new(ErrorCode::Banned, "this user is banned")
 }
 
 /// The replicated state rejected the command.
-pub(super) fn rejected(rejection: Rejection) -> Failure {
+pub(crate) fn rejected(rejection: Rejection) -> Failure {
     let (code, retry_ms, is_misrouted) = match rejection {
         // `Vetoed`: the leader treated the command as a repeat, which it has ceased to be. Its next attempt is screened
         // again.
@@ -84,6 +93,14 @@ pub(super) fn rejected(rejection: Rejection) -> Failure {
         _ => (ErrorCode::Denied, None, false),
     };
     Failure { retry_ms, is_misrouted, ..Failure::new(code, rejection.to_string()) }
+}
+
+/// The same for the backend, whose errors include conflicts.
+pub(crate) fn refusal(rejection: Rejection) -> Failure {
+    match rejection {
+        Rejection::Conflict(_) => Failure::new(ErrorCode::Conflict, rejection.to_string()),
+        other => rejected(other),
+    }
 }
 
 /// Only a person can end this failure.

@@ -1,7 +1,7 @@
 //! Carries signals and streamed text from a conversation's home to its viewers, and to the homes of its members.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use cell_api::op::{ClusterOp, Request};
@@ -11,7 +11,9 @@ use cell_types::{ConversationId, Cseq, UserKey};
 use futures_util::future::join_all;
 use tokio::time::{Instant, timeout};
 
-use super::Home;
+use super::leader::Leader;
+use super::rooms::Rooms;
+use super::sessions::Sessions;
 use super::table::SessionKey;
 
 /// How long a frame may take to another cell. That cell's users get a stream's missing text with a later piece.
@@ -20,9 +22,13 @@ const RELAY_WITHIN: Duration = Duration::from_millis(500);
 /// A stream's home repeats its position every second, so a copy that is older than this belongs to one that has ended.
 const COPY_KEPT: Duration = Duration::from_secs(5);
 
-/// The open streams that this leader's sessions and gateways receive.
-#[derive(Default)]
-pub(super) struct Copies(Mutex<BTreeMap<(ConversationId, Cseq), TextCopy>>);
+pub(crate) struct Relay {
+    leader: Arc<Leader>,
+    sessions: Arc<Sessions>,
+    rooms: Arc<Rooms>,
+    /// The open streams that this leader's sessions and gateways receive.
+    copies: Mutex<BTreeMap<(ConversationId, Cseq), TextCopy>>,
+}
 
 struct TextCopy {
     text: String,
@@ -31,17 +37,19 @@ struct TextCopy {
     until: Instant,
 }
 
-impl Copies {
+impl Relay {
+    pub(super) fn new(leader: Arc<Leader>, sessions: Arc<Sessions>, rooms: Arc<Rooms>) -> Arc<Self> {
+        Arc::new(Self { leader, sessions, rooms, copies: Mutex::default() })
+    }
+
     pub(super) fn remove_expired(&self, now: Instant) {
         self.lock().retain(|_, copy| now < copy.until);
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<(ConversationId, Cseq), TextCopy>> {
-        self.0.lock().expect("no panic happens under this lock")
+        self.copies.lock().expect("no panic happens under this lock")
     }
-}
 
-impl Home {
     /// Sends a frame to this cell's receivers at once, and returns the future that sends it to the other cells. `whole` is a delta with
     /// all of the text so far, for a cell that has missed a part.
     pub(super) fn broadcast(
@@ -56,12 +64,12 @@ impl Home {
             Ok((state.is_room(conversation)?, members.iter().partition(|member| state.owns(member.placement))))
         };
         let (is_room, (local, remote)): (bool, (Vec<UserKey>, Vec<UserKey>)) =
-            self.replica.query(split).unwrap_or_default();
+            self.leader.replica.query(split).unwrap_or_default();
         for member in remote {
-            by_cell.entry(self.router.owner(member.placement)).or_default().push(member);
+            by_cell.entry(self.leader.router.owner(member.placement)).or_default().push(member);
         }
-        self.deliver_transient(conversation, &local, is_room, whole.as_ref().unwrap_or(&frame));
-        let router = self.router.clone();
+        self.deliver(conversation, &local, is_room, whole.as_ref().unwrap_or(&frame));
+        let router = self.leader.router.clone();
         async move {
             let relay = async |members: Vec<UserKey>| {
                 for frame in std::iter::once(&frame).chain(&whole) {
@@ -85,14 +93,14 @@ impl Home {
 
     /// Sends a frame to these members' sessions, and to the gateways that view the conversation if it is a room. False if the frame
     /// is a delta that leaves a gap.
-    pub(crate) fn deliver_transient(
+    pub(crate) fn deliver(
         &self,
         conversation: ConversationId,
         members: &[UserKey],
         is_room: bool,
         frame: &Transient,
     ) -> bool {
-        let mut copies = self.copies.lock();
+        let mut copies = self.lock();
         let mut stream = None;
         if let Transient::Delta { cseq, at, text } = frame {
             let until = Instant::now() + COPY_KEPT;
@@ -117,7 +125,7 @@ impl Home {
             }
         }
         for member in members {
-            self.lock().table.for_user(member, |receiver, subscription| {
+            self.sessions.lock().table.for_user(member, |receiver, subscription| {
                 if !subscription.sink.is_congested()
                     && let Some(frame) = frame_for(receiver)
                 {

@@ -1,40 +1,29 @@
 //! Refuses and closes the sessions of banned users and of revoked tokens.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use cell_core::Admission;
 use cell_gateway::home::{FromHome, Open, SessionId};
 use cell_types::{DeviceId, Timestamp, UserKey};
 
-use super::pipeline::cost::READ;
 use super::reply_sink::ReplySink;
-use super::service::Home;
+use super::scheduler::READ;
+use super::sessions::Sessions;
 use super::subscription::Subscription;
 use super::table::Table;
 
-impl Home {
+impl Sessions {
     /// The admission according to this replica's state. `None` if it does not currently serve the user.
     pub(super) fn admission(&self, open: &Open) -> Option<Admission> {
-        let now = self.replica.time();
-        self.replica.query(|state| state.admission(&open.user, &open.device, open.issued_at, now))?.ok()
-    }
-
-    /// Whether an erasure has revoked the tokens that were issued to this user at this time.
-    pub(super) fn is_fenced(&self, user: &cell_types::UserId, issued_at: Timestamp) -> bool {
-        // The flag is cleared under the state's lock, and so before a later fence sets it.
-        let check = |state: &cell_core::State| {
-            self.may_have_fences.store(state.has_fences(), Ordering::Relaxed);
-            state.is_fenced(user, issued_at)
-        };
-        self.may_have_fences.load(Ordering::Relaxed) && self.replica.read(check) == Some(true)
+        let now = self.leader.replica.time();
+        self.leader.replica.query(|state| state.admission(&open.user, &open.device, open.issued_at, now))?.ok()
     }
 
     /// Refuses a session only after a linearizable read, because a ban or an erasure may be over. In that case the
     /// gateway retries. The session never enters the table, so its user does not appear to be online.
     pub(super) async fn confirm_refusal(self: Arc<Self>, sink: Arc<dyn ReplySink>, open: Open) {
         let turn = self.scheduler.turn(&open.user, READ).await;
-        let is_confirmed = turn.is_ok() && self.confirm().await.is_ok();
+        let is_confirmed = turn.is_ok() && self.leader.confirm().await.is_ok();
         let admission = if is_confirmed { self.admission(&open) } else { None };
         let refusal = admission.and_then(|admission| refusal(admission, open.session));
         sink.push(refusal.unwrap_or(FromHome::RetryLater { session: open.session }));

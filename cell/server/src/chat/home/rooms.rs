@@ -14,8 +14,10 @@ use futures_util::future::join_all;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{Home, LinkId, ReplySink};
+use super::leader::Leader;
+use super::reply_sink::{LinkId, ReplySink};
 use crate::common::render;
+use crate::common::workers::{Worker, Workers};
 
 /// A gateway that has not reported its viewers for this long has none.
 const LEASE: Duration = REPORT_PERIOD.saturating_mul(5);
@@ -32,8 +34,8 @@ const FRAME_BYTES_MAX: usize = 32 << 10;
 /// Each round reads the events again that no frame has covered yet.
 const SILENT_EVENTS_MAX: u64 = 64;
 
-#[derive(Default)]
 pub(super) struct Rooms {
+    leader: Arc<Leader>,
     inner: Mutex<Inner>,
     changed: Notify,
 }
@@ -52,6 +54,12 @@ struct Gateway {
 }
 
 impl Rooms {
+    pub(super) fn start(leader: Arc<Leader>, workers: &Workers) -> Arc<Self> {
+        let rooms = Arc::new(Self { leader, inner: Mutex::default(), changed: Notify::new() });
+        workers.add(Worker::for_term("rooms", &rooms, |rooms, _| rooms.publish_rooms()));
+        rooms
+    }
+
     /// Handles [`cell_gateway::home::ToHome::Viewers`].
     pub(super) fn report(&self, id: ConversationId, link: LinkId, sink: &Arc<dyn ReplySink>, viewers: u64, sent: Eseq) {
         let (mut inner, until) = (self.lock(), Instant::now() + LEASE);
@@ -102,22 +110,22 @@ impl Rooms {
     fn lock(&self) -> MutexGuard<'_, Inner> {
         self.inner.lock().expect("no panic happens under this lock")
     }
-}
 
-impl Home {
-    pub(super) async fn publish_rooms(self: Arc<Self>) {
+    async fn publish_rooms(self: Arc<Self>) {
         loop {
-            self.rooms.changed.notified().await;
-            let changed = std::mem::take(&mut self.rooms.lock().changed);
-            let positions = |id| self.rooms.gateways(id).into_iter().map(move |(.., sent)| (id, sent));
-            let due: BTreeSet<_> = changed.into_iter().filter(|_| self.is_caught_up()).flat_map(positions).collect();
+            self.changed.notified().await;
+            let changed = std::mem::take(&mut self.lock().changed);
+            let positions = |id| self.gateways(id).into_iter().map(move |(.., sent)| (id, sent));
+            let due: BTreeSet<_> =
+                changed.into_iter().filter(|_| self.leader.is_caught_up()).flat_map(positions).collect();
             join_all(due.into_iter().map(|(id, since)| self.publish_room(id, since))).await;
             sleep(PAUSE).await;
         }
     }
 
     async fn publish_room(&self, id: ConversationId, since: Eseq) {
-        let read = self.cold.query(|state| state.room_changes(id, since, HISTORY_LIMIT_MAX as usize, FRAME_BYTES_MAX));
+        let read =
+            self.leader.cold.query(|state| state.room_changes(id, since, HISTORY_LIMIT_MAX as usize, FRAME_BYTES_MAX));
         match timeout(READ_WITHIN, read).await {
             Ok(Ok(Ok(RoomChanges { history, removed }))) => {
                 let (eseq, mut updates) =
@@ -131,14 +139,14 @@ impl Home {
                     let view = |message| render::counted_view(id, message, &history.replies);
                     let messages = history.messages.into_iter().map(view).collect();
                     updates.push(RoomUpdate::Frame(Transient::Viewed { since, eseq, messages }));
-                    self.rooms.send(id, since, Some(eseq), &updates);
+                    self.send(id, since, Some(eseq), &updates);
                 }
                 if history.more_after {
-                    self.rooms.note_change(id);
+                    self.note_change(id);
                 }
             }
             Ok(Ok(Err(Rejection::NoSuchConversation | Rejection::Denied(_)))) => {
-                self.rooms.send(id, since, None, &[RoomUpdate::Frame(Transient::Unviewed)]);
+                self.send(id, since, None, &[RoomUpdate::Frame(Transient::Unviewed)]);
             }
             other => tracing::debug!(room = %id, ?other, "failed to read the changes of a room; will retry"),
         }

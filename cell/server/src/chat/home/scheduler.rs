@@ -12,6 +12,9 @@ use super::fair_queue::{Cost, FairQueue, Released};
 use super::refusal::{OVERLOADED_RETRY_MS, too_fast};
 use crate::common::vital;
 
+/// The cost of a read, before the size of its answer is known.
+pub(super) const READ: Cost = Cost { work: 8, bytes: 0 };
+
 /// The interval between rounds while commands wait for their user's rate.
 const ROUND: Duration = Duration::from_millis(10);
 

@@ -24,10 +24,10 @@ use tokio::time::{Instant, timeout_at};
 
 use self::cursor::Position;
 use self::scan::{NEWEST, Query, WORK_MAX};
-use super::pipeline::cost::READ;
+use super::leader::Leader;
 use super::refusal::{rejected, unavailable};
 use super::reply_sink::wait_for_capacity;
-use super::service::Home;
+use super::scheduler::{READ, Scheduler};
 use crate::common::render;
 
 /// The most message bytes in a page. One more message of the largest size still fits into a frame.
@@ -57,10 +57,15 @@ struct Page {
     is_incomplete: bool,
 }
 
-impl Home {
+pub(crate) struct Searcher {
+    pub(super) leader: Arc<Leader>,
+    pub(super) scheduler: Arc<Scheduler>,
+}
+
+impl Searcher {
     pub(super) fn search(
         self: &Arc<Self>,
-        caller: super::pipeline::Caller,
+        caller: super::caller::Caller,
         SearchRequest { conversation, filter, cursor, limit }: SearchRequest,
         answer: impl FnOnce(Result<Answer, Failure>) + Send + 'static,
     ) {
@@ -69,15 +74,15 @@ impl Home {
         };
         let (user, limit) =
             (caller.user.clone(), cell_protocol::limits::page_len(limit, HISTORY_LIMIT_DEFAULT, HISTORY_LIMIT_MAX));
-        let (home, search) = (self.clone(), Search { filter, cursor, limit });
+        let (searcher, search) = (self.clone(), Search { filter, cursor, limit });
         spawn(async move {
             let searching = async {
                 match conversation {
-                    Some(id) => home.search_conversation(Some(user), id, search).await,
-                    None => home.search_user(&user, search).await,
+                    Some(id) => searcher.search_conversation(Some(user), id, search).await,
+                    None => searcher.search_user(&user, search).await,
                 }
             };
-            let page = home.with_keepalive(&caller, searching).await;
+            let page = caller.with_keepalive(&searcher.leader, searching).await;
             if !wait_for_capacity(&*caller.sink).await {
                 return answer(Err(unavailable(&Unavailable::Overloaded)));
             }
@@ -85,7 +90,7 @@ impl Home {
         });
     }
 
-    pub(super) async fn search_for_backend(&self, id: ConversationId, search: Search) -> Outcome {
+    pub(crate) async fn search_for_backend(&self, id: ConversationId, search: Search) -> Outcome {
         self.search_conversation(None, id, search).await.map(Page::into_json)
     }
 
@@ -125,18 +130,19 @@ impl Home {
             let Position { conversation, newest, .. } = position;
             let step = SearchStep::Messages { user: user.clone(), filter: filter.clone(), newest, count, bytes, work };
             let request = Request::Conversation(conversation, ConversationOp::SearchAs(step));
-            let (matches, replies) = match with_deadline(began, self.router.call(conversation.home(), request)).await {
-                // An incomplete result has a third field.
-                Ok(response) => match response.unpack::<(ScanResult, ReplyCounts, bool)>() {
-                    Ok((matches, replies, is_incomplete)) => (ScanResult { is_incomplete, ..matches }, replies),
-                    Err(_) => response.unpack()?,
-                },
-                // The user's list lags behind a removal.
-                Err(failure) if failure.code == ErrorCode::NotFound => continue,
-                Err(failure) if done == 0 => return Err(failure),
-                // The next request begins here, and reports the failure if it persists.
-                Err(_) => return Ok(page.continued_at(user, position)),
-            };
+            let (matches, replies) =
+                match with_deadline(began, self.leader.router.call(conversation.home(), request)).await {
+                    // An incomplete result has a third field.
+                    Ok(response) => match response.unpack::<(ScanResult, ReplyCounts, bool)>() {
+                        Ok((matches, replies, is_incomplete)) => (ScanResult { is_incomplete, ..matches }, replies),
+                        Err(_) => response.unpack()?,
+                    },
+                    // The user's list lags behind a removal.
+                    Err(failure) if failure.code == ErrorCode::NotFound => continue,
+                    Err(failure) if done == 0 => return Err(failure),
+                    // The next request begins here, and reports the failure if it persists.
+                    Err(_) => return Ok(page.continued_at(user, position)),
+                };
             page.is_incomplete |= matches.is_incomplete;
             page.messages.extend(
                 matches.messages.into_iter().map(|message| render::counted_view(conversation, message, &replies)),
@@ -155,7 +161,8 @@ impl Home {
     async fn positions(&self, user: &UserId, from: Option<Position>) -> Result<Vec<Position>, Failure> {
         let _turn = self.scheduler.turn(user, READ).await?;
         let after = from.map(|from| from.list_position);
-        let listed = self.read_confirmed(|state| state.conversation_ids(user, after, CONVERSATIONS_MAX + 1)).await?;
+        let listed =
+            self.leader.read_confirmed(|state| state.conversation_ids(user, after, CONVERSATIONS_MAX + 1)).await?;
         let listed = listed.into_iter().map(|(list_position, conversation)| Position {
             list_position,
             conversation,

@@ -9,10 +9,10 @@ use cell_protocol::{Failure, Transient};
 use cell_types::backend::HookType;
 use cell_types::{Body, ConversationId, UserId, UserKey};
 
-use super::Home;
-use super::backend::refusal;
-use super::pipeline::STOPPED;
-use super::refusal::too_fast;
+use super::leader::Leader;
+use super::pipeline::screen::Screen;
+use super::refusal::{refusal, stopped, too_fast};
+use super::relay::Relay;
 
 /// The members that one conversation's signals may reach in a second: 20 signals in the largest group.
 const RECEIVERS_PER_S_MAX: usize = 200_000;
@@ -22,7 +22,7 @@ const RECEIVERS_MIN: usize = 1_000;
 
 /// The signals of the current second.
 #[derive(Default)]
-pub(super) struct SignalRates(Mutex<HashMap<ConversationId, Spent>>);
+struct SignalRates(Mutex<HashMap<ConversationId, Spent>>);
 
 #[derive(Default)]
 struct Spent {
@@ -37,11 +37,6 @@ impl Spent {
 }
 
 impl SignalRates {
-    /// Runs every second.
-    pub(super) fn reset(&self) {
-        *self.lock() = HashMap::new();
-    }
-
     /// Whether [`Self::take`] would refuse. It needs no audience.
     fn is_used_up(&self, id: ConversationId, from: UserKey) -> bool {
         self.lock().get(&id).is_some_and(|spent| spent.is_used_up(from))
@@ -63,36 +58,52 @@ impl SignalRates {
     }
 }
 
-impl Home {
+pub(crate) struct Signals {
+    leader: Arc<Leader>,
+    relay: Arc<Relay>,
+    screen: Arc<Screen>,
+    rates: SignalRates,
+}
+
+impl Signals {
+    pub(super) fn new(leader: Arc<Leader>, relay: Arc<Relay>, screen: Arc<Screen>) -> Arc<Self> {
+        Arc::new(Self { leader, relay, screen, rates: SignalRates::default() })
+    }
+
+    /// Runs every second.
+    pub(super) fn tick(&self) {
+        *self.rates.lock() = HashMap::new();
+    }
+
     /// Like typing, a client's signal that is refused is dropped without an answer.
-    pub(super) fn signal_of_client(self: &Arc<Self>, from: UserId, id: ConversationId, data: Body) {
+    pub(super) fn send_for_client(self: &Arc<Self>, from: UserId, id: ConversationId, data: Body) {
         let Ok(members) = self.admit_signal(&from, id, true) else { return };
-        if self.hook_for(HookType::Signal).is_none() {
-            return drop(spawn(self.broadcast(id, members, Transient::Signal { from, data }, None)));
+        if self.screen.hook_for(HookType::Signal).is_none() {
+            return drop(spawn(self.relay.broadcast(id, members, Transient::Signal { from, data }, None)));
         }
-        let home = self.clone();
+        let signals = self.clone();
         spawn(async move {
-            if home.allows_signal(&from, id, &data).await {
-                home.broadcast(id, members, Transient::Signal { from, data }, None).await;
+            if signals.screen.allows_signal(&from, id, &data).await {
+                signals.relay.broadcast(id, members, Transient::Signal { from, data }, None).await;
             }
         });
     }
 
-    pub(super) async fn signal_of_backend(&self, from: UserId, id: ConversationId, data: Body) -> Result<(), Failure> {
+    pub(crate) async fn send_for_backend(&self, from: UserId, id: ConversationId, data: Body) -> Result<(), Failure> {
         let members = self.admit_signal(&from, id, false)?;
-        self.broadcast(id, members, Transient::Signal { from, data }, None).await;
+        self.relay.broadcast(id, members, Transient::Signal { from, data }, None).await;
         Ok(())
     }
 
     /// Returns the members who get it.
     fn admit_signal(&self, from: &UserId, id: ConversationId, is_client: bool) -> Result<Vec<UserKey>, Failure> {
-        self.check_caught_up()?;
+        self.leader.check_caught_up()?;
         let too_many = || too_fast(1_000, "too many signals of this sender or in this conversation; retry later");
-        if self.signal_rates.is_used_up(id, from.key()) {
+        if self.rates.is_used_up(id, from.key()) {
             return Err(too_many());
         }
-        let members = self.replica.query(|state| state.signal_audience(from, id, is_client));
-        let members = members.ok_or_else(|| Failure::misrouted(STOPPED))?.map_err(refusal)?;
-        if self.signal_rates.take(id, from.key(), members.len()) { Ok(members) } else { Err(too_many()) }
+        let members = self.leader.replica.query(|state| state.signal_audience(from, id, is_client));
+        let members = members.ok_or_else(stopped)?.map_err(refusal)?;
+        if self.rates.take(id, from.key(), members.len()) { Ok(members) } else { Err(too_many()) }
     }
 }

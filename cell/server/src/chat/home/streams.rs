@@ -2,21 +2,22 @@
 
 use cell_raft::runtime::spawn;
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use cell_core::Rejection;
-use cell_core::record::BackendCommand;
+use cell_core::record::{Actor, Change, EndStream};
 use cell_protocol::limits::BODY_LEN_MAX;
 use cell_protocol::{ErrorCode, Failure, Transient, append_delta};
 use cell_types::{Body, ConversationId, Cseq};
 use serde_json::value::{RawValue, to_raw_value};
 use tokio::time::{Instant, sleep};
 
-use super::Home;
-use super::backend::refusal;
-use super::refusal::too_fast;
+use super::executor::Executor;
+use super::leader::Leader;
+use super::refusal::{refusal, too_fast};
+use super::relay::Relay;
+use crate::common::workers::{Worker, Workers};
 
 /// A stream that gets no piece for this long ends by itself.
 const SILENCE_MAX: Duration = Duration::from_secs(300);
@@ -35,9 +36,19 @@ const TEXT_LEN_MAX: usize = 32 << 20;
 
 type Key = (ConversationId, Cseq);
 
-/// The streams, and at least the length of their texts.
+pub(crate) struct Streams {
+    leader: Arc<Leader>,
+    executor: Arc<Executor>,
+    relay: Arc<Relay>,
+    texts: Mutex<Texts>,
+}
+
 #[derive(Default)]
-pub(super) struct Streams(Mutex<BTreeMap<Key, Stream>>, AtomicUsize);
+struct Texts {
+    streams: BTreeMap<Key, Stream>,
+    /// The length of all texts.
+    len: usize,
+}
 
 struct Stream {
     text: String,
@@ -50,99 +61,105 @@ impl Stream {
     }
 }
 
-impl Streams {
+impl Texts {
     /// Returns the whole text.
-    fn append(&self, key: Key, at: usize, piece: &str) -> Result<String, Failure> {
-        let mut all = self.lock();
+    fn append(&mut self, key: Key, at: usize, piece: &str) -> Result<String, Failure> {
+        let all = &mut self.streams;
         if all.len() >= STREAMS_MAX && !all.contains_key(&key) {
             return Err(too_fast(1_000, "this cell has too many open streams; retry later"));
         }
-        if self.1.load(Ordering::Relaxed) + piece.len() > TEXT_LEN_MAX {
+        if self.len + piece.len() > TEXT_LEN_MAX {
             return Err(too_fast(1_000, "this cell holds too much text of open streams; retry later"));
         }
         let stream = all.entry(key).or_insert_with(Stream::new);
         if at <= stream.text.len() && at + piece.len() > BODY_LEN_MAX {
             return Err(Failure::new(ErrorCode::TooLarge, format!("a streamed text has at most {BODY_LEN_MAX} bytes")));
         }
+        let len_before = stream.text.len();
         append_delta(&mut stream.text, at, piece).map_err(|expected| Failure {
             head: Some(Cseq::new(expected as u64)),
             ..Failure::new(ErrorCode::Conflict, format!("`at` must be {expected}; send the text again from there"))
         })?;
         stream.ends_at = Instant::now() + SILENCE_MAX;
-        self.1.fetch_add(piece.len(), Ordering::Relaxed);
+        self.len += stream.text.len() - len_before;
         Ok(stream.text.clone())
     }
 
-    /// Stops counting the streams that have ended.
-    fn recount(&self) {
-        let all = self.lock();
-        self.1.store(all.values().map(|stream| stream.text.len()).sum(), Ordering::Relaxed);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<Key, Stream>> {
-        self.0.lock().expect("no panic happens under this lock")
+    fn remove(&mut self, key: Key) {
+        self.len -= self.streams.remove(&key).map_or(0, |stream| stream.text.len());
     }
 }
 
-impl Home {
+impl Streams {
+    pub(super) fn start(
+        leader: Arc<Leader>,
+        executor: Arc<Executor>,
+        relay: Arc<Relay>,
+        workers: &Workers,
+    ) -> Arc<Self> {
+        let streams = Arc::new(Self { leader, executor, relay, texts: Mutex::default() });
+        let maintain = Worker::for_term("streams", &streams, |streams, _| streams.maintain());
+        workers.add(maintain.cleaned_up_by(&streams, |streams| *streams.lock() = Texts::default()));
+        streams
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Texts> {
+        self.texts.lock().expect("no panic happens under this lock")
+    }
+
     /// Returns the length of the text so far.
-    pub(super) async fn send_delta(&self, (id, cseq): Key, at: usize, text: String) -> Result<usize, Failure> {
-        self.check_caught_up()?;
-        let (_, members) = self.cold.query(|state| state.stream(id, cseq)).await?.map_err(refusal)?;
-        let whole = self.streams.append((id, cseq), at, &text)?;
+    pub(crate) async fn send_delta(&self, (id, cseq): Key, at: usize, text: String) -> Result<usize, Failure> {
+        self.leader.check_caught_up()?;
+        let (_, members) = self.leader.cold.query(|state| state.stream(id, cseq)).await?.map_err(refusal)?;
+        let whole = self.lock().append((id, cseq), at, &text)?;
         let len = whole.len();
-        self.broadcast(
-            id,
-            members,
-            Transient::Delta { cseq, at, text },
-            Some(Transient::Delta { cseq, at: 0, text: whole }),
-        )
-        .await;
+        self.relay
+            .broadcast(
+                id,
+                members,
+                Transient::Delta { cseq, at, text },
+                Some(Transient::Delta { cseq, at: 0, text: whole }),
+            )
+            .await;
         Ok(len)
     }
 
-    /// Runs until the process exits. It also ends the second of signals, and drops what viewers and streams have left.
-    pub(super) async fn maintain_streams(self: Arc<Self>) {
+    async fn maintain(self: Arc<Self>) {
         for period in (0..SEARCH_PERIODS).cycle() {
             sleep(PERIOD).await;
-            self.signal_rates.reset();
-            self.streams.recount();
-            self.rooms.remove_expired(Instant::now());
-            self.copies.remove_expired(Instant::now());
-            if !self.is_caught_up() {
-                self.streams.lock().clear();
+            if !self.leader.is_caught_up() {
                 continue;
             }
             if period == 0 {
-                for key in self.replica.query(|state| state.open_streams(STREAMS_MAX)).unwrap_or_default() {
-                    self.streams.lock().entry(key).or_insert_with(Stream::new);
+                for key in self.leader.replica.query(|state| state.open_streams(STREAMS_MAX)).unwrap_or_default() {
+                    self.lock().streams.entry(key).or_insert_with(Stream::new);
                 }
             }
-            let keys: Vec<Key> = self.streams.lock().keys().copied().collect();
+            let keys: Vec<Key> = self.lock().streams.keys().copied().collect();
             keys.into_iter().for_each(|key| drop(spawn(self.clone().attend(key))));
         }
     }
 
     async fn attend(self: Arc<Self>, (id, cseq): Key) {
         let held = |stream: &Stream| (stream.text.clone(), stream.ends_at <= Instant::now());
-        let Some((text, is_silent)) = self.streams.lock().get(&(id, cseq)).map(held) else { return };
+        let Some((text, is_silent)) = self.lock().streams.get(&(id, cseq)).map(held) else { return };
         if text.is_empty() && !is_silent {
             return;
         }
-        let body = match self.cold.query(|state| state.stream(id, cseq)).await {
+        let body = match self.leader.cold.query(|state| state.stream(id, cseq)).await {
             Ok(Ok((_, members))) if !is_silent => {
                 let position = Transient::Delta { cseq, at: text.len(), text: String::new() };
-                return self.broadcast(id, members, position, Some(Transient::Delta { cseq, at: 0, text })).await;
+                return self.relay.broadcast(id, members, position, Some(Transient::Delta { cseq, at: 0, text })).await;
             }
             Ok(Ok((placeholder, _))) if !text.is_empty() => with_text(&placeholder, &text),
             Err(error) => return tracing::debug!(%error, "failed to read a streamed message; will retry"),
             Ok(Err(Rejection::NotOwner | Rejection::Conflict(_))) => {
-                return drop(self.streams.lock().remove(&(id, cseq)));
+                return self.lock().remove((id, cseq));
             }
             Ok(_) => None,
         };
-        self.streams.lock().remove(&(id, cseq));
-        if let Err(error) = self.commit(BackendCommand::EndStream { conversation: id, cseq, body }.into()).await {
+        self.lock().remove((id, cseq));
+        if let Err(error) = self.executor.run(Change::new(Actor::Backend(None), EndStream::new(id, cseq, body))).await {
             tracing::debug!(%error, "failed to end a stream; it ends with its placeholder later");
         }
     }

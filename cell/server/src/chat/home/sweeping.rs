@@ -14,7 +14,8 @@ use cell_raft::runtime::run_blocking;
 use cell_types::{Level, PlacementKey};
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::service::Home;
+use super::leader::Leader;
+use crate::common::workers::{Worker, Workers};
 
 const PERIOD: Duration = Duration::from_secs(600);
 const SCAN_STEP: Duration = Duration::from_secs(5);
@@ -39,40 +40,49 @@ struct Rules {
     keep_millis: [u64; 2],
 }
 
-/// Lets an erasure request a sweep before it is due.
-#[derive(Default)]
-pub(super) struct Sweeps {
+pub(crate) struct Sweeper {
+    leader: Arc<Leader>,
+    /// Lets an erasure request a sweep before it is due.
     requested: tokio::sync::Notify,
     /// When the last complete sweep began, and how long it took.
     last: tokio::sync::watch::Sender<Option<(Instant, Duration)>>,
+    /// When the marked entities are due. It outlasts a term, so that frequent elections do not put them off.
+    marks_at: tokio::sync::Mutex<Instant>,
 }
 
-impl Home {
+impl Sweeper {
+    pub(super) fn start(leader: Arc<Leader>, workers: &Workers) -> Arc<Self> {
+        let ((requested, last), marks_at) = (Default::default(), (Instant::now() + PERIOD).into());
+        let sweeper = Arc::new(Self { leader, requested, last, marks_at });
+        workers.add(Worker::for_term("sweep", &sweeper, |sweeper, _| sweeper.sweep()));
+        sweeper
+    }
+
     /// Starts a sweep, which removes deleted bodies from all mailboxes. In a small cell, the sweep is complete when
     /// this returns.
     pub(crate) async fn sweep_soon(&self) {
-        let (requested_at, mut last) = (Instant::now(), self.sweeps.last.subscribe());
-        self.sweeps.requested.notify_one();
+        let (requested_at, mut last) = (Instant::now(), self.last.subscribe());
+        self.requested.notify_one();
         let is_over =
             last.wait_for(|last| last.is_some_and(|(began, took)| began >= requested_at || took > AWAITED_MAX));
         // After the timeout, the sweep continues by itself.
         drop(tokio::time::timeout(AWAITED_MAX * (REST_MULTIPLE + 1), is_over).await);
     }
 
-    pub(super) async fn sweep(self: Arc<Self>) {
-        let (mut marks_at, mut scan_at, mut rested_at) =
-            (Instant::now() + PERIOD, Instant::now() + SCAN_STEP, Instant::now());
-        let (mut changes, mut rules) = (self.cell_changed.subscribe(), self.rules());
+    async fn sweep(self: Arc<Self>) {
+        let mut marks_at = self.marks_at.lock().await;
+        let (mut scan_at, mut rested_at) = (Instant::now() + SCAN_STEP, Instant::now());
+        let (mut changes, mut rules) = (self.leader.cell_changes(), self.rules());
         // Kept when a sweep is interrupted. Otherwise the last keys of a large cell might never be swept.
         let (mut from, mut scan_from) = (Vec::new(), None);
         loop {
             let requested = async {
                 sleep_until(rested_at).await;
-                self.sweeps.requested.notified().await;
+                self.requested.notified().await;
             };
             let is_due = tokio::select! {
                 biased;
-                () = sleep_until(marks_at) => true,
+                () = sleep_until(*marks_at) => true,
                 () = requested => true,
                 () = sleep_until(scan_at) => false,
                 _ = changes.changed() => false,
@@ -80,9 +90,9 @@ impl Home {
             let (began, before) = (Instant::now(), rules);
             let is_scan_due = began >= scan_at;
             scan_at = if is_scan_due { began + SCAN_STEP } else { scan_at };
-            marks_at = if began >= marks_at { began + PERIOD } else { marks_at };
+            *marks_at = if began >= *marks_at { began + PERIOD } else { *marks_at };
             rules = self.rules().or(rules);
-            if rules.is_none() || !self.is_leader() {
+            if rules.is_none() {
                 scan_from = None;
                 continue;
             }
@@ -101,7 +111,7 @@ impl Home {
             };
             match swept {
                 Ok(()) if is_due => {
-                    self.sweeps.last.send_replace(Some((began, began.elapsed())));
+                    self.last.send_replace(Some((began, began.elapsed())));
                     rested_at = Instant::now() + began.elapsed() * REST_MULTIPLE;
                 }
                 Ok(()) => {}
@@ -112,46 +122,48 @@ impl Home {
 
     /// `None` until the cell runs.
     fn rules(&self) -> Option<Rules> {
-        let Settings { level, direct_keep_millis, group_keep_millis, .. } = self.replica.read(State::settings)?;
+        let Settings { level, direct_keep_millis, group_keep_millis, .. } =
+            self.leader.replica.read(State::settings)?;
         (level >= Level::OLDEST).then_some(Rules { level, keep_millis: [direct_keep_millis, group_keep_millis] })
     }
 
     async fn sweep_all(&self, from: &mut Vec<u8>) -> Result<(), Unavailable> {
         loop {
             let sweep = Command::Sweep(Sweep { from: from.clone(), entities_max: ENTITIES_MAX });
-            *from = match paced(|| self.replica.propose(sweep.clone())).await? {
+            *from = match paced(|| self.leader.replica.propose(sweep.clone())).await? {
                 Reply::Swept { next } => next,
                 _ => Vec::new(),
             };
             if from.is_empty() {
-                self.meters.swept();
+                self.leader.meters.swept();
                 return Ok(());
             }
         }
     }
 
     async fn sweep_marked(&self) -> Result<(), Unavailable> {
-        while self.replica.read(State::has_sweep_marks) == Some(true)
-            && paced(|| self.replica.propose(Command::SweepDue(Vec::new()))).await? == Reply::InProgress
-        {}
+        while self.leader.replica.read(State::has_sweep_marks) == Some(true)
+            && paced(|| self.leader.replica.propose(Command::SweepDue(Vec::new()))).await? == Reply::InProgress
+        {
+        }
         Ok(())
     }
 
     /// Takes one step of the scan, and sweeps what it finds.
     async fn sweep_scanned(&self, position: &mut Option<PlacementKey>) -> Result<(), Unavailable> {
-        let (stopped, now) = (|| Unavailable::NotLeader { leader: None }, self.replica.time());
+        let (stopped, now) = (|| Unavailable::NotLeader { leader: None }, self.leader.replica.time());
         let begin = |state: &State| (state.sweep_scan(), position.unwrap_or_else(|| state.sweep_start(now)));
-        let (scan, from) = self.replica.read(begin).ok_or_else(stopped)?;
+        let (scan, from) = self.leader.replica.read(begin).ok_or_else(stopped)?;
         let scanned = run_blocking(move || scan.run(from, now, SCAN_STEP)).await;
-        let Scanned { due, next } = self.replica.query(|_| scanned).ok_or_else(stopped)?;
+        let Scanned { due, next } = self.leader.replica.query(|_| scanned).ok_or_else(stopped)?;
         let mut is_unfinished = false;
         for found in due.chunks(ENTITIES_MAX as usize) {
             is_unfinished |=
-                paced(|| self.replica.propose(Command::SweepDue(found.to_vec()))).await? == Reply::InProgress;
+                paced(|| self.leader.replica.propose(Command::SweepDue(found.to_vec()))).await? == Reply::InProgress;
         }
         *position = next.or(Some(PlacementKey::new(0)));
         if next.is_none() {
-            self.meters.swept();
+            self.leader.meters.swept();
         }
         if is_unfinished { self.sweep_marked().await } else { Ok(()) }
     }

@@ -7,7 +7,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cell_core::record::{AbortMove, Block, FreezeRange, InstallRange, MakeGroup, OfferRange, SplitRange, StartMove};
+use cell_core::record::{
+    AbortMove, Actor, Block, Change, FreezeRange, InstallRange, MakeGroup, OfferRange, SplitRange, StartMove,
+};
 use cell_core::transfer::RangeDigest;
 use cell_core::{Command, Reply};
 use cell_gateway::home::{
@@ -25,11 +27,15 @@ use tokio::sync::mpsc;
 use tokio::task::yield_now;
 use tokio::time::{Instant, interval, timeout};
 
-use super::background::SEEN_PARTS;
-use super::{Home, HomeSlot, KeyGenerator, Limits, LinkId, Parts, ReplySink};
+use super::leader::Leader;
+use super::sessions::flush::SEEN_PARTS;
+use super::{Home, HomeSlot, Limits, LinkId, ReplySink};
 use crate::cluster::calls::{self, Call, CopyAdmission};
+use crate::cluster::delivery::Dispatcher;
+use crate::cluster::gossip::{self, DescriptorSet};
 use crate::cluster::peers::{LocalIdentity, Mesh};
 use crate::cluster::rpc::Router;
+use crate::common::workers::Workers;
 use crate::process::os::clock::SystemClock;
 use crate::process::os::entropy::SystemEntropy;
 use crate::process::os::volume::FolderVolume;
@@ -81,20 +87,24 @@ impl Process {
         let Options { cluster, cell, incarnation, replica, .. } = options.clone();
         let mesh =
             Mesh::new(Arc::new(NoPeers), LocalIdentity { cluster, cell, incarnation, replica, token: "token".into() });
-        let seams = Seams { volume, peers: mesh.clone(), clock: Arc::new(SystemClock), entropy: entropy.clone() };
+        let seams = Seams { volume, peers: mesh.clone(), clock: Arc::new(SystemClock), entropy };
         let slot = Arc::new(HomeSlot::default());
         let replica = Replica::start(options.clone(), seams, slot.clone()).await.unwrap();
-        let router = Router::new(replica.clone(), Arc::default(), mesh);
+        let (descriptors, workers) = (Arc::new(DescriptorSet::default()), Workers::start(&replica));
+        let router = Router::new(replica.clone(), descriptors.clone(), mesh.clone());
         let cold = crate::durability::cold::Cold::off(replica.clone());
-        let parts = Parts { replica, cold, meters: Arc::default(), router, application: Default::default() };
-        let home = Home::new(parts, Limits::default(), &slot);
-        home.start_background_tasks(KeyGenerator::new(entropy, false));
+        let leader = Leader::new(replica.clone(), Arc::default(), router, cold.clone(), Default::default());
+        let (slots, meters) = (options.peers.clone(), leader.meters.clone());
+        gossip::follow(replica.clone(), slots, descriptors.clone(), mesh.clone(), meters, leader.cell_changes());
+        let dispatcher =
+            Dispatcher::start(calls::Caller { replica, descriptors, mesh }, cold, leader.cell_changes(), &workers);
+        let home = Home::start(leader, (dispatcher, None), Limits::default(), &workers, &slot);
         let (sink, replies) = mpsc::unbounded_channel();
         Self { options, home, sink: Arc::new(sink), replies }
     }
 
     async fn until(&self, condition: impl FnMut(&Status) -> bool) -> Status {
-        self.home.replica.status().wait_for(condition).await.unwrap().clone()
+        self.home.leader.replica.status().wait_for(condition).await.unwrap().clone()
     }
 
     async fn bootstrap(&self) {
@@ -106,12 +116,12 @@ impl Process {
         let Options { cluster, cell, incarnation, replica, .. } = self.options.clone();
         let initial_members = vec![(replica, volume)];
         let record = BootstrapRecord { cluster, cell, incarnation, initial_members, voters: 1, ranges };
-        self.home.replica.bootstrap(record, Level::NEWEST).await.unwrap();
+        self.home.leader.replica.bootstrap(record, Level::NEWEST).await.unwrap();
         self.until(|status| status.bootstrapped).await;
     }
 
     fn connect(&self, session: SessionId, user: UserId) {
-        let now = self.home.replica.time();
+        let now = self.home.leader.replica.time();
         let open = Open {
             session,
             user,
@@ -149,8 +159,8 @@ impl Process {
     /// Creates a group that Alice owns.
     async fn make_group(&self, users: Vec<UserId>) -> ConversationId {
         let mid = MessageId::from_u128(1);
-        let make = MakeGroup { creator: user("alice"), mid, name: "g".into(), history: GroupHistory::Join, users };
-        let made = self.home.replica.propose(Command::MakeGroup(make)).await;
+        let make = Change::new(Actor::User(user("alice")), MakeGroup::new(mid, "g".into(), GroupHistory::Join, users));
+        let made = self.home.leader.replica.propose(Command::from(make)).await;
         let Ok(Reply::Created { conversation }) = made else { panic!() };
         conversation
     }
@@ -174,7 +184,8 @@ impl Process {
     }
 
     fn role_of(&self, name: &str, group: ConversationId) -> Option<MemberRole> {
-        let members = self.home.replica.query(|state| state.members(&user("alice"), group, None)).unwrap().unwrap();
+        let members =
+            self.home.leader.replica.query(|state| state.members(&user("alice"), group, None)).unwrap().unwrap();
         members.items.into_iter().find(|(member, _)| *member == user(name)).map(|(_, role)| role)
     }
 }
@@ -195,12 +206,12 @@ fn a_restarted_leader_shows_no_presence_before_it_has_applied_the_blocks() {
     let folder = tempfile::tempdir().unwrap();
     Process::run(folder.path(), async |process| {
         process.bootstrap().await;
-        assert!(process.home.replica.checkpoint().await);
-        let block = Block { by: user("bob"), user: user("mallory"), on: true };
-        process.home.replica.propose(Command::Block(block)).await.unwrap();
+        assert!(process.home.leader.replica.checkpoint().await);
+        let block = Change::new(Actor::User(user("bob")), Block::new(user("mallory"), true));
+        process.home.leader.replica.propose(Command::from(block)).await.unwrap();
     });
     Process::run(folder.path(), async |process| {
-        let shows = || process.home.replica.query(|state| state.shows_presence(&user("bob"), &user("mallory")));
+        let shows = || process.home.leader.replica.query(|state| state.shows_presence(&user("bob"), &user("mallory")));
         while shows().is_none() {
             yield_now().await;
         }
@@ -219,7 +230,7 @@ fn a_frozen_range_shows_no_presence_and_its_watchers_watch_again_after_an_abort_
         process.bootstrap().await;
         process.connect(SessionId(1), user("bob"));
         assert!(process.sees_online(SessionId(2), user("bob"), user("alice")).await);
-        let replica = process.home.replica.clone();
+        let replica = process.home.leader.replica.clone();
         let attempt = start_move(&replica).await;
         replica.propose(Command::FreezeRange(FreezeRange { attempt })).await.unwrap();
         // The target may own it already, and know of a block.
@@ -249,8 +260,8 @@ fn a_user_is_offline_at_once_unless_just_disconnected_or_possibly_reconnecting()
             }
             // Waits until the home has caught up and recorded its ranges.
             let has_begun = || {
-                let (inner, far) = (process.home.lock(), Instant::now() + TEST_TIMEOUT);
-                inner.caught_up_in.is_some() && inner.ownership.since(user("dave").placement(), far) != Some(far)
+                let (inner, far) = (process.home.sessions.lock(), Instant::now() + TEST_TIMEOUT);
+                process.home.leader.is_caught_up() && inner.ownership.since(user("dave").placement(), far) != Some(far)
             };
             let mut ticks = interval(Duration::from_millis(10));
             while !has_begun() {
@@ -259,9 +270,14 @@ fn a_user_is_offline_at_once_unless_just_disconnected_or_possibly_reconnecting()
             if !is_first_run {
                 // Pretends that the replica has been a follower for a long time. Just after a start, its ranges are new
                 // for other reasons too.
-                process.home.lock().ownership.update(&[(KeyRange::ALL, Epoch::new(1))], Instant::now() + TEST_TIMEOUT);
-                let term = process.home.replica.status().borrow().term;
-                process.home.clone().begin_when_caught_up(term).await;
+                process
+                    .home
+                    .sessions
+                    .lock()
+                    .ownership
+                    .update(&[(KeyRange::ALL, Epoch::new(1))], Instant::now() + TEST_TIMEOUT);
+                let term = process.home.leader.replica.status().borrow().term;
+                process.home.sessions.note_caught_up(term, true);
             }
             process.connect(SessionId(3), user("carol"));
             process.home.handle(LinkId(1), &process.sink, ToHome::Close { session: SessionId(3) });
@@ -306,11 +322,11 @@ fn seen_updates_of_a_frozen_range_stay_out_of_the_log() {
         process.bootstrap().await;
         process.connect(SessionId(1), user("bob"));
         assert!(process.sees_online(SessionId(2), user("bob"), user("alice")).await);
-        let (home, replica) = (&process.home, &process.home.replica);
+        let (home, replica) = (&process.home, &process.home.leader.replica);
         let queued = || {
-            home.lock().acks.clear();
-            (0..SEEN_PARTS).for_each(|part| home.mark_connected_seen(part));
-            home.lock().acks.len()
+            home.sessions.lock().acks.clear();
+            (0..SEEN_PARTS).for_each(|part| home.sessions.mark_connected_seen(part));
+            home.sessions.lock().acks.len()
         };
         let attempt = start_move(replica).await;
         assert_eq!(queued(), 1);
@@ -324,7 +340,7 @@ fn commands_for_a_frozen_range_stay_out_of_the_log() {
     let folder = tempfile::tempdir().unwrap();
     Process::run(folder.path(), async |process| {
         process.bootstrap().await;
-        let (home, replica) = (process.home.clone(), process.home.replica.clone());
+        let (home, replica) = (process.home.clone(), process.home.leader.replica.clone());
         // An answer from the log arrives only after this task has yielded.
         let mut is_refused_at_once = async || {
             let (session, request) = (SessionId(1), RequestId(1));
@@ -355,7 +371,7 @@ fn a_started_add_continues_after_a_full_queue() {
     let folder = tempfile::tempdir().unwrap();
     Process::run(folder.path(), async |process| {
         process.bootstrap().await;
-        let (replica, mid) = (process.home.replica.clone(), MessageId::from_u128(1));
+        let (replica, mid) = (process.home.leader.replica.clone(), MessageId::from_u128(1));
         let conversation = process.make_group(Vec::new()).await;
         // This command shares an entry with the first part, and is answered just before it. The second part then finds
         // the queue full.

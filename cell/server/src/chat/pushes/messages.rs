@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use cell_api::op::{AppOp, ConversationOp, Request};
+use cell_api::op::{ConversationOp, Request};
 use cell_core::stored::Message;
 use cell_core::view::PushItem;
 use cell_protocol::{ErrorCode, Failure};
@@ -52,7 +52,7 @@ impl Messages {
     }
 
     async fn fetch(&self, id: ConversationId, cseq: Cseq) -> Found {
-        let request = Request::Conversation(id, ConversationOp::App(AppOp::Stored(cseq)));
+        let request = Request::Conversation(id, ConversationOp::Stored(cseq));
         match timeout(LOOKUP_WITHIN, async { self.router.call(id.home(), request).await?.unpack() }).await {
             Ok(Ok(message)) => Ok(Some(message)),
             Ok(Err(Failure { code: ErrorCode::NotFound, .. })) => Ok(None),

@@ -28,7 +28,7 @@ use super::transport::PushTransport;
 use crate::cluster::rpc::Router;
 use crate::common::log_limit::LogLimiter;
 use crate::common::meters::Meters;
-use crate::common::vital;
+use crate::common::workers::{Worker, Workers};
 
 const ROUND: Duration = Duration::from_millis(250);
 
@@ -106,13 +106,15 @@ impl Pushes {
         transport: Arc<dyn PushTransport>,
         meters: Arc<Meters>,
         router: Arc<Router>,
+        workers: &Workers,
     ) -> Arc<Self> {
         let (senders, mentions) = (Senders::new(router.clone()), MentionFinder::new(replica.clone(), router.clone()));
         let (inner, abandoned_log) = (Mutex::default(), LogLimiter::default());
         let messages = super::messages::Messages::new(router.clone());
         let pushes =
             Arc::new(Self { replica, transport, meters, senders, router, mentions, messages, inner, abandoned_log });
-        vital::spawn(pushes.clone().run());
+        let worker = Worker::for_term("pushes", &pushes, |pushes, _| pushes.run());
+        workers.add(worker.cleaned_up_by(&pushes, |pushes| *pushes.lock() = Inner::default()));
         pushes
     }
 
@@ -163,19 +165,13 @@ impl Pushes {
     async fn run(self: Arc<Self>) {
         let mut ticks = interval(ROUND);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut term_led = None;
+        while self.term_led().is_none() {
+            ticks.tick().await;
+        }
+        *self.lock() = Inner::default();
+        self.scan(KeyRange::ALL);
         loop {
             ticks.tick().await;
-            let current_term = self.term_led();
-            // A follower receives the effects of messages too, and must discard them.
-            if current_term != term_led || current_term.is_none() {
-                term_led = current_term;
-                *self.lock() = Inner::default();
-                self.scan(KeyRange::ALL);
-            }
-            if current_term.is_none() {
-                continue;
-            }
             self.settle().await;
             let users = self.replica.read(|state| self.take_due(state)).unwrap_or_default();
             // A scan gets the rest of a round, so that it delays no other user.

@@ -76,10 +76,11 @@ impl Subscriptions {
             };
             let _: ControlFlow<()> = self.visit_unleased(name, visit).await?;
             if lacking.is_empty() || !runs.is_empty() {
-                break lacking.into_iter().for_each(|need| self.home.cold.prefetch(need));
+                break lacking.into_iter().for_each(|need| self.leader.cold.prefetch(need));
             }
             fetched.push(
-                futures_util::future::try_join_all(lacking.into_iter().map(|need| self.home.cold.fetch(need))).await?,
+                futures_util::future::try_join_all(lacking.into_iter().map(|need| self.leader.cold.fetch(need)))
+                    .await?,
             );
         }
         let (skipped, runs): (Vec<_>, Vec<_>) = runs.into_iter().partition(|run| run.events.is_empty());
@@ -110,7 +111,7 @@ impl Subscriptions {
     ) -> Result<Vec<EventPosition>, Failure> {
         let key = SubscriptionKey::of(name);
         let command = Command::Subscription(SubscriptionCommand::Acknowledge(key, positions.clone()));
-        let Reply::Acknowledged { again } = self.home.commit(command).await? else {
+        let Reply::Acknowledged { again } = self.leader.commit(command).await? else {
             return Err(Failure::misrouted("the acknowledgement was not applied"));
         };
         self.tracked(key, |tracked| positions.iter().for_each(|position| tracked.leases.release(position)));
@@ -124,7 +125,7 @@ impl Subscriptions {
         mut visit: impl FnMut(&State, &Subscribed, &mut Leases, ConversationId) -> Result<ControlFlow<()>, cell_core::Error>,
     ) -> Result<ControlFlow<()>, Failure> {
         let (key, now) = (SubscriptionKey::of(name), Instant::now());
-        let subscribed = self.home.read_confirmed(|state| Ok(Ok(recorded(state, name).cloned()))).await?;
+        let subscribed = self.leader.read_confirmed(|state| Ok(Ok(recorded(state, name).cloned()))).await?;
         let Some(subscribed) = subscribed.filter(|_| self.tracked(key, |tracked| tracked.leases.has_capacity(now)))
         else {
             return Ok(ControlFlow::Continue(()));

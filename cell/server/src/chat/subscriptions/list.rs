@@ -49,7 +49,7 @@ impl Subscriptions {
         if matches!(self.query(read)?, (current, removed) if current == own && removed.is_empty()) {
             return Ok(());
         }
-        let (current, removed) = self.home.read_confirmed(|state| read(state).map(Ok)).await?;
+        let (current, removed) = self.leader.read_confirmed(|state| read(state).map(Ok)).await?;
         // The cell serves nothing until the list is complete, so only a backlog that blocks an addition is discarded
         // first.
         let (readded, removed): (Vec<_>, Vec<_>) =
@@ -66,7 +66,7 @@ impl Subscriptions {
         }
         if desired != current {
             let names: Vec<_> = desired.iter().map(|subscribed| subscribed.name.to_string()).collect();
-            self.home.commit(Command::Subscription(SubscriptionCommand::Set(desired))).await?;
+            self.leader.commit(Command::Subscription(SubscriptionCommand::Set(desired))).await?;
             tracing::info!(subscriptions = ?names, "changed the subscriptions for which this cell records events");
         }
         for subscription in removed {
@@ -97,7 +97,7 @@ impl Subscriptions {
             next = page.next;
             if !page.conversations.is_empty() {
                 let discard = SubscriptionCommand::Discard(subscription, page.conversations);
-                self.home.commit(Command::Subscription(discard)).await?;
+                self.leader.commit(Command::Subscription(discard)).await?;
             }
             yield_now().await;
         }

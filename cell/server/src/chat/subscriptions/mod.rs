@@ -43,12 +43,12 @@ use self::cloud_event::Renderer;
 use self::lease::Leases;
 use self::metrics::Metrics;
 use self::status::Backlog;
-use crate::chat::home::Home;
+use crate::chat::home::leader::Leader;
 use crate::cluster::gossip::DescriptorSet;
 use crate::cluster::peers::FencingState;
 use crate::cluster::rpc::Router;
 use crate::common::application::Subscription;
-use crate::common::vital;
+use crate::common::workers::{Worker, Workers};
 
 /// The conversations of one batch whose sealed events are fetched at once.
 const LACKING_MAX: usize = 16;
@@ -59,7 +59,7 @@ const BATCH_BYTES_MAX: usize = 1 << 20;
 
 pub(crate) struct Parts {
     pub(crate) replica: Replica,
-    pub(crate) home: Arc<Home>,
+    pub(crate) leader: Arc<Leader>,
     pub(crate) router: Arc<Router>,
     pub(crate) descriptors: Arc<DescriptorSet>,
     pub(crate) fencing: Arc<FencingState>,
@@ -71,7 +71,7 @@ pub(crate) struct Parts {
 
 pub(crate) struct Subscriptions {
     replica: Replica,
-    home: Arc<Home>,
+    leader: Arc<Leader>,
     router: Arc<Router>,
     descriptors: Arc<DescriptorSet>,
     fencing: Arc<FencingState>,
@@ -98,12 +98,12 @@ struct Tracked {
 }
 
 impl Subscriptions {
-    pub(crate) fn start(parts: Parts) -> Arc<Self> {
-        let Parts { replica, home, router, descriptors, fencing, entropy, cluster, configured } = parts;
+    pub(crate) fn start(parts: Parts, workers: &Workers) -> Arc<Self> {
+        let Parts { replica, leader, router, descriptors, fencing, entropy, cluster, configured } = parts;
         let (renderer, metrics, leadership) = (Renderer::new(&cluster), Metrics::new(&configured), Mutex::default());
         let service = Arc::new(Self {
             replica,
-            home,
+            leader,
             router,
             descriptors,
             fencing,
@@ -113,13 +113,13 @@ impl Subscriptions {
             metrics,
             leadership,
         });
-        vital::spawn(service.clone().maintain_list());
-        for Subscription { name, endpoint, .. } in &service.configured {
-            vital::spawn(service.clone().measure(name.clone()));
-            if let Some(endpoint) = endpoint {
-                vital::spawn(service.clone().post_events(name.clone(), endpoint.clone()));
-            }
-        }
+        workers.add(Worker::for_term("subscriptions", &service, |service, _| service.maintain_list()));
+        let measure = Worker::for_term("subscription_backlogs", &service, |service, _| service.measure());
+        workers.add(measure.cleaned_up_by(&service, |service| service.forget_backlogs()));
+        workers.add(Worker::for_term("webhooks", &service, async |service: Arc<Self>, _| {
+            let post = |it: &Subscription| Some(service.clone().post_events(it.name.clone(), it.endpoint.clone()?));
+            futures_util::future::join_all(service.configured.iter().filter_map(post).collect::<Vec<_>>()).await;
+        }));
         service
     }
 
@@ -159,7 +159,7 @@ impl Subscriptions {
 
     async fn replay(&self, conversation: ConversationId, since: Eseq, limit: u32) -> Outcome {
         let run = self
-            .home
+            .leader
             .read_confirmed(|state| state.replay_events(conversation, since, &mut batch_limits(limit)))
             .await?;
         let events = self.renderer.each(&run).collect();

@@ -53,7 +53,7 @@ impl Subscriptions {
 
     pub(super) async fn cell_status(&self) -> Outcome {
         let mut subscriptions = Vec::new();
-        for subscribed in self.home.read_confirmed(|state| Ok(Ok(state.subscriptions().to_vec()))).await? {
+        for subscribed in self.leader.read_confirmed(|state| Ok(Ok(state.subscriptions().to_vec()))).await? {
             let key = SubscriptionKey::of(&subscribed.name);
             let (cached, error) = self.tracked(key, |tracked| (tracked.backlog, tracked.error.clone()));
             let backlog = match cached.filter(Backlog::is_recent) {
@@ -66,19 +66,26 @@ impl Subscriptions {
         Ok(Json::of(&model::Subscriptions { subscriptions }))
     }
 
-    pub(super) async fn measure(self: Arc<Self>, name: SubscriptionName) {
-        loop {
+    pub(super) async fn measure(self: Arc<Self>) {
+        while !self.configured.is_empty() {
             let next = sleep(MEASURE_PERIOD);
-            // It fails only on a replica that has stopped, which reports like a follower.
-            let backlog = if self.is_leader() { self.count(SubscriptionKey::of(&name)).await.ok() } else { None };
-            let age = backlog.and_then(|backlog| backlog.oldest).map(|oldest| self.replica.time().since(oldest));
-            self.metrics.set_backlog(
-                &name,
-                backlog.map_or(0, |backlog| backlog.conversations),
-                age.unwrap_or_default(),
-            );
+            for name in self.configured.iter().map(|subscription| &subscription.name).collect::<Vec<_>>() {
+                // It fails only on a replica that has stopped, which reports like a follower.
+                let backlog = if self.is_leader() { self.count(SubscriptionKey::of(name)).await.ok() } else { None };
+                let age = backlog.and_then(|backlog| backlog.oldest).map(|oldest| self.replica.time().since(oldest));
+                self.metrics.set_backlog(
+                    name,
+                    backlog.map_or(0, |backlog| backlog.conversations),
+                    age.unwrap_or_default(),
+                );
+            }
             next.await;
         }
+    }
+
+    /// Only the leader reports a backlog.
+    pub(super) fn forget_backlogs(&self) {
+        self.configured.iter().for_each(|it| self.metrics.set_backlog(&it.name, 0, Duration::ZERO));
     }
 
     async fn count(&self, subscription: SubscriptionKey) -> Result<Backlog, Failure> {

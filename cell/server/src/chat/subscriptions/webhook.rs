@@ -109,7 +109,7 @@ impl Webhook {
                 )?);
                 len += 1;
             }
-            lacking.into_iter().for_each(|need| self.service.home.cold.prefetch(need));
+            lacking.into_iter().for_each(|need| self.service.leader.cold.prefetch(need));
             Ok((runs, len))
         })
     }

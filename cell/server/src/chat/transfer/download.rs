@@ -2,7 +2,7 @@
 
 use axum::http::HeaderMap;
 use cell_api::model::ReportId;
-use cell_api::op::{AppOp, ConversationOp, Request};
+use cell_api::op::{ConversationOp, Request};
 use cell_types::{FileId, FileInfo};
 use std::sync::Arc;
 use std::time::Duration;
@@ -57,7 +57,7 @@ impl Transfers {
         file: FileId,
     ) -> Result<Response, Failure> {
         let slot = self.slot(conversation.home()).await?;
-        let request = Request::Conversation(conversation, ConversationOp::App(AppOp::Evidence { report, file }));
+        let request = Request::Conversation(conversation, ConversationOp::Evidence { report, file });
         let info = self.router.call(conversation.home(), request).await?.parse()?;
         self.respond(FileKey { conversation, file }, info, slot, (&HeaderMap::new(), false)).await.map(headers::protect)
     }

@@ -18,10 +18,9 @@ use super::run::{Dispatcher, KEYS_PER_LOCK};
 use super::target::Target;
 use crate::cluster::gossip::unserved_era;
 
-/// The leadership and the ranges as of the last update of the queues.
-#[derive(Debug, Default, PartialEq, Eq)]
+/// The ranges as of the last update of the queues.
+#[derive(Debug, PartialEq, Eq)]
 struct Ownership {
-    term_led: Option<u64>,
     /// A restored cell has its ranges before it serves them.
     unserved: Option<Era>,
     ranges: Vec<OwnedRange>,
@@ -31,7 +30,7 @@ impl Ownership {
     /// The ranges that may have records that are in no queue. The keys of a frozen range are dropped, and its epoch
     /// rises if it stays.
     fn unread_since(&self, before: &Self) -> Vec<KeyRange> {
-        if (self.term_led, self.unserved) != (before.term_led, before.unserved) {
+        if self.unserved != before.unserved {
             return vec![KeyRange::ALL];
         }
         let was_read =
@@ -48,33 +47,24 @@ impl Ownership {
 }
 
 impl Dispatcher {
-    /// Runs until the process exits. `changes` signals changes of the cell's ranges, among other things.
+    /// Runs for one term. `changes` signals changes of the cell's ranges, among other things.
     pub(super) async fn rescan(self: Arc<Self>, mut changes: watch::Receiver<u64>) {
-        let (mut status, mut moves) = (self.caller.replica.status(), self.caller.descriptors.moves());
-        let mut before = Ownership::default();
+        let (mut moves, mut before) = (self.caller.descriptors.moves(), None);
         loop {
-            let term_led = status.borrow_and_update().term_led();
-            let owned =
-                term_led.and_then(|_| self.caller.replica.read(|state| (state.ranges().to_vec(), unserved_era(state))));
+            let owned = self.caller.replica.read(|state| (state.ranges().to_vec(), unserved_era(state)));
             let (ranges, unserved) = owned.unwrap_or_default();
-            let now = Ownership { term_led, unserved, ranges };
-            if now.term_led != before.term_led {
-                self.clear_all();
-            }
+            let now = Ownership { unserved, ranges };
             self.reroute(&self.take_moved()).await;
-            if now != before {
-                for range in now.unread_since(&before) {
-                    self.read_records(range).await;
-                }
-                // Workers detect this too, but only for a few keys per second while the target cell is down.
-                if now.has_lost_since(&before) {
-                    self.reroute(&[KeyRange::ALL]).await;
-                }
-                before = now;
+            for range in before.as_ref().map_or_else(|| vec![KeyRange::ALL], |before| now.unread_since(before)) {
+                self.read_records(range).await;
             }
+            // Workers detect this too, but only for a few keys per second while the target cell is down.
+            if before.as_ref().is_some_and(|before| now.has_lost_since(before)) {
+                self.reroute(&[KeyRange::ALL]).await;
+            }
+            before = Some(now);
             let is_closed = tokio::select! {
                 biased;
-                changed = status.changed() => changed.is_err(),
                 changed = moves.changed() => changed.is_err(),
                 changed = changes.changed() => changed.is_err(),
             };
@@ -145,14 +135,14 @@ mod tests {
 
     use super::*;
 
-    fn owning(term: u64, ranges: &[(&str, u64)]) -> Ownership {
+    fn owning(ranges: &[(&str, u64)]) -> Ownership {
         let ranges = ranges.iter().map(|(range, epoch)| (range.parse().unwrap(), Epoch::new(*epoch))).collect();
-        Ownership { term_led: Some(term), unserved: None, ranges }
+        Ownership { unserved: None, ranges }
     }
 
     #[test]
     fn only_ranges_that_have_arrived_or_stayed_are_read_again() {
-        let before = owning(1, &[("0-32", 1), ("32-64", 2)]);
+        let before = owning(&[("0-32", 1), ("32-64", 2)]);
         for (what, now, unread, has_lost) in [
             ("split", &[("0-10", 1), ("10-32", 1), ("32-64", 2)][..], None, false),
             ("stayed", &[("0-32", 1), ("32-64", 3)], Some("32-64"), false),
@@ -160,19 +150,14 @@ mod tests {
             ("arrived", &[("0-32", 1), ("32-64", 2), ("64-70", 2)], Some("64-70"), false),
             ("left", &[("0-10", 1), ("32-64", 2)], None, true),
         ] {
-            let (now, unread) =
-                (owning(1, now), Vec::from_iter(unread.map(|range| range.parse::<KeyRange>().unwrap())));
+            let (now, unread) = (owning(now), Vec::from_iter(unread.map(|range| range.parse::<KeyRange>().unwrap())));
             assert_eq!((now.unread_since(&before), now.has_lost_since(&before)), (unread, has_lost), "{what}");
         }
     }
 
     #[test]
-    fn a_new_leader_and_a_cell_that_begins_to_serve_read_everything() {
-        let now = owning(2, &[("0-64", 1)]);
-        for before in
-            [owning(1, &[("0-64", 1)]), Ownership { unserved: Some(Era::new(1)), ..owning(2, &[("0-64", 1)]) }]
-        {
-            assert_eq!(now.unread_since(&before), [KeyRange::ALL]);
-        }
+    fn a_cell_that_begins_to_serve_reads_everything() {
+        let before = Ownership { unserved: Some(Era::new(1)), ..owning(&[("0-64", 1)]) };
+        assert_eq!(owning(&[("0-64", 1)]).unread_since(&before), [KeyRange::ALL]);
     }
 }

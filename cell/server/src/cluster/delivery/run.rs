@@ -23,6 +23,7 @@ use super::queue::{Lane, RECORDS_MAX, WORKERS};
 use super::target::Target;
 use crate::cluster::calls::{Caller, CellClient, ClientPool, CommandResult};
 use crate::common::vital;
+use crate::common::workers::{Worker, Workers};
 use crate::durability::cold::Cold;
 
 /// The pause before a delivery fetches its sealed events again.
@@ -86,7 +87,12 @@ enum Accepted {
 
 impl Dispatcher {
     /// `changes` signals changes of the cell's ranges, among other things.
-    pub(crate) fn start(caller: Caller, cold: Arc<Cold>, changes: watch::Receiver<u64>) -> Arc<Self> {
+    pub(crate) fn start(
+        caller: Caller,
+        cold: Arc<Cold>,
+        changes: watch::Receiver<u64>,
+        workers: &Workers,
+    ) -> Arc<Self> {
         let (unrouted, has_unrouted, targets) = (Mutex::default(), Notify::new(), Mutex::default());
         let (unroutable, moved, clients, heads) = Default::default();
         let dispatcher =
@@ -99,7 +105,9 @@ impl Dispatcher {
         });
         vital::spawn(dispatcher.clone().route_keys());
         vital::spawn(dispatcher.clone().announce_heads());
-        vital::spawn(dispatcher.clone().rescan(changes));
+        let rescan =
+            Worker::for_term("delivery", &(dispatcher.clone(), changes), |(own, changes), _| own.rescan(changes));
+        workers.add(rescan.cleaned_up_by(&dispatcher, |dispatcher| dispatcher.clear_all()));
         dispatcher
     }
 

@@ -64,7 +64,7 @@ pub(super) async fn run(
             if let Ok(Ok(Some(CommandResult::Rejected(code, why)))) = &other
                 && code == "range_differs"
             {
-                context.home.meters.count_copy_mismatch();
+                context.home.leader.meters.count_copy_mismatch();
                 tracing::error!(range = %outgoing.range, to = %outgoing.to, %why, "the target's copy of a range failed verification; the range stays in this cell");
             }
             if is_planted(Planted::TwoOwnersAfterAbort) {
@@ -161,7 +161,7 @@ pub(super) async fn conclude(
                 return release(context, outgoing, since).await;
             }
             Ok(Some(CommandResult::Refused)) => {
-                context.home.meters.count_aborted_move();
+                context.home.leader.meters.count_aborted_move();
                 context.abort(outgoing.attempt, true).await;
                 if let Some(since) = since.filter(|_| context.outgoing(outgoing.attempt).is_none()) {
                     let millis = since.elapsed().as_millis();

@@ -16,57 +16,51 @@ use super::{MoveRate, Progress, cutover, kept, leftovers};
 use crate::chat::home::Home;
 use crate::cluster::calls::Caller;
 use crate::common::vital;
+use crate::common::workers::{Term, Worker, Workers};
 use crate::durability::pieces::Pieces;
 
 /// The state is also polled, because a snapshot installs moves whose effects this process has not seen.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Runs until the process exits. `backups` is `None` while backups are off.
+/// `backups` is `None` while backups are off.
 pub(crate) fn start(
     caller: Caller,
     home: Arc<Home>,
     progress: Arc<Progress>,
     rate: MoveRate,
     backups: Option<Arc<Pieces>>,
+    workers: &Workers,
 ) {
-    let mut changes = home.cell_changes();
     let context = MoverContext { caller, home, progress, rate };
     let backups = backups.filter(|_| !is_planted(Planted::SourceReleasedEarly));
-    leftovers::start(
-        context.clone(),
-        changes.clone(),
-        if backups.is_some() { CopyRetention::UntilBackedUp } else { CopyRetention::Discard },
-    );
+    let retention = if backups.is_some() { CopyRetention::UntilBackedUp } else { CopyRetention::Discard };
+    leftovers::start(&context, retention, workers);
     if let Some(pieces) = backups {
-        vital::spawn(kept::release(context.clone(), pieces));
+        workers.add(Worker::for_term("moved_copies", &(context.clone(), pieces), |(context, pieces), _| {
+            kept::release(context, pieces)
+        }));
     }
-    vital::spawn(async move {
-        let driven: Arc<Mutex<BTreeSet<Attempt>>> = Arc::default();
-        let mut status = context.caller.replica.status();
-        loop {
-            if let Some(term) = context.term() {
-                for Outgoing { attempt, .. } in context.all_outgoing() {
-                    if driven.lock().expect("no panic happens under this lock").insert(attempt) {
-                        let (context, driven) = (context.clone(), driven.clone());
-                        vital::spawn(async move {
-                            drive(&context, attempt, term).await;
-                            context.progress.end(attempt);
-                            driven.lock().expect("no panic happens under this lock").remove(&attempt);
-                        });
-                    }
-                }
-            }
-            let is_closed = timeout(POLL_INTERVAL, async {
-                tokio::select! {
-                    changed = changes.changed() => changed.is_err(),
-                    changed = status.changed() => changed.is_err(),
-                }
-            });
-            if is_closed.await == Ok(true) {
-                return;
+    workers.add(Worker::for_term("moves", &(context, Arc::default()), drive_all));
+}
+
+/// A move's task ends by itself, at a point where it has told the target what it must know.
+async fn drive_all((context, driven): (MoverContext, Arc<Mutex<BTreeSet<Attempt>>>), term: Term) {
+    let mut changes = context.home.leader.cell_changes();
+    loop {
+        for Outgoing { attempt, .. } in context.all_outgoing() {
+            if !context.caller.is_halted() && driven.lock().expect("no panic happens under this lock").insert(attempt) {
+                let (context, driven) = (context.clone(), driven.clone());
+                vital::spawn(async move {
+                    drive(&context, attempt, term.number).await;
+                    context.progress.end(attempt);
+                    driven.lock().expect("no panic happens under this lock").remove(&attempt);
+                });
             }
         }
-    });
+        if matches!(timeout(POLL_INTERVAL, changes.changed()).await, Ok(Err(_))) {
+            return;
+        }
+    }
 }
 
 /// Drives one move until it ends, or this replica loses leadership.
@@ -91,7 +85,7 @@ async fn drive(context: &MoverContext, attempt: Attempt, term: u64) {
     if context.caller.descriptors.successors(&own).contains(&own.cell) {
         // The target has refused: its epoch would not supersede the one that all cells know.
         tracing::warn!(%range, %to, "range move aborted: the directory lists the range in this cell at a later epoch");
-        context.home.meters.count_aborted_move();
+        context.home.leader.meters.count_aborted_move();
         return context.abort(attempt, false).await;
     }
     tracing::info!(%range, %to, %attempt, "range move started");
@@ -100,7 +94,7 @@ async fn drive(context: &MoverContext, attempt: Attempt, term: u64) {
         Err(Stop::Ended) => {}
         Err(Stop::Aborted(why)) => {
             tracing::warn!(%range, %to, why, "range move aborted; the range stays in this cell");
-            context.home.meters.count_aborted_move();
+            context.home.leader.meters.count_aborted_move();
             context.abort(attempt, false).await;
             cutover::refuse(&mut client, context, &outgoing).await;
         }

@@ -37,13 +37,13 @@ impl CopyRetention {
     }
 }
 
-/// Runs until the process exits. Removing the first row makes a copy an ordinary leftover on every replica.
+/// Removing the first row makes a copy an ordinary leftover on every replica.
 pub(super) async fn release(context: MoverContext, pieces: Arc<Pieces>) {
     let replica = &context.caller.replica;
     loop {
         sleep(POLL_INTERVAL).await;
         let kept = replica.read(|state| open_restore(state).is_none().then(|| state.transfers().kept.clone()));
-        let Some(kept) = kept.flatten().filter(|_| context.term().is_some()) else { continue };
+        let Some(kept) = kept.flatten().filter(|_| !context.caller.is_halted()) else { continue };
         let ranges: Vec<_> = kept.iter().map(|(range, _)| *range).collect();
         let owners: BTreeSet<_> =
             context.caller.descriptors.claims(&ranges).into_iter().map(|claim| claim.cell).collect();

@@ -15,6 +15,7 @@ use super::context::MoverContext;
 use super::kept::CopyRetention;
 use super::read_ahead::ReadAhead;
 use crate::common::vital;
+use crate::common::workers::{Worker, Workers};
 
 /// The most rows in one entry while the log is fast, and the pause after each entry. The rows take up to a millisecond,
 /// and other commands wait behind them.
@@ -44,10 +45,10 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A copy without progress for this long was abandoned by its source. Refusing it is always safe.
 const STALE_AFTER: Duration = Duration::from_secs(90);
 
-/// Runs until the process exits. It uses two tasks, because a removal can take hours, and a cell accepts no range while
-/// it waits for another.
-pub(super) fn start(context: MoverContext, changes: watch::Receiver<u64>, retention: CopyRetention) {
-    let (remover, mut remover_changes) = (context.clone(), changes.clone());
+/// It uses two tasks, because a removal can take hours, and a cell accepts no range while it waits for another. The removal
+/// runs on followers too, which read its rows ahead.
+pub(super) fn start(context: &MoverContext, retention: CopyRetention, workers: &Workers) {
+    let (remover, mut remover_changes) = (context.clone(), context.home.leader.cell_changes());
     vital::spawn(async move {
         loop {
             remove_rows(&remover, retention).await;
@@ -56,7 +57,7 @@ pub(super) fn start(context: MoverContext, changes: watch::Receiver<u64>, retent
             }
         }
     });
-    vital::spawn(refuse_abandoned(context, changes));
+    workers.add(Worker::for_term("abandoned_moves", context, |context, _| refuse_abandoned(context)));
 }
 
 /// Waits for a change or the next poll. Returns false if the process is exiting.
@@ -64,11 +65,12 @@ async fn next_poll(changes: &mut watch::Receiver<u64>) -> bool {
     !matches!(timeout(POLL_INTERVAL, changes.changed()).await, Ok(Err(_)))
 }
 
-async fn refuse_abandoned(context: MoverContext, mut changes: watch::Receiver<u64>) {
+async fn refuse_abandoned(context: MoverContext) {
+    let mut changes = context.home.leader.cell_changes();
     let mut observed: BTreeMap<(CellName, Attempt), (CopyProgress, Instant)> = BTreeMap::new();
     loop {
-        let is_leader = context.term().is_some();
-        let transfers = context.caller.replica.read(|state| state.transfers().clone()).filter(|_| is_leader);
+        let transfers =
+            context.caller.replica.read(|state| state.transfers().clone()).filter(|_| !context.caller.is_halted());
         let transfers = transfers.unwrap_or_default();
         observed.retain(|(source, attempt), _| {
             transfers.incoming.iter().any(|incoming| incoming.source == *source && incoming.attempt == *attempt)

@@ -77,7 +77,11 @@ mod tests {
     #[test]
     fn the_frames_of_the_last_release_are_understood() {
         use crate::released_frames::{assert_all, is};
-        assert_all("api > data", is::<Call>);
+        assert_all("api > data", |frame| {
+            let Ok((Call { id, key, request }, [])) = postcard::take_from_bytes(frame) else { return false };
+            let again = encode(&(id, key, cell_api::op::AtLevel(&request, cell_types::Level::OLDEST)));
+            postcard::from_bytes(&again).is_ok_and(|call: Call| call.request == request)
+        });
         assert_all("api < data", is::<Response>);
     }
 }

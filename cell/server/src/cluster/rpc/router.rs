@@ -5,13 +5,13 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
 use std::time::Duration;
 
 use cell_api::Outcome;
-use cell_api::op::{RecordOp, Request, UserOp};
+use cell_api::op::{AtLevel, RecordOp, Request, UserOp};
 use cell_protocol::{ErrorCode, Failure};
 use cell_raft::Replica;
 use cell_types::{Backoff, CellName, Incarnation, Level, PlacementKey, ReplicaName, UserId};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use super::{Call, Host, LeaderSearch, Link, Response, encode};
+use super::{Host, LeaderSearch, Link, Response, encode};
 use crate::cluster::gossip::DescriptorSet;
 use crate::cluster::peers::Mesh;
 use crate::common::cell_view::CellView;
@@ -91,7 +91,7 @@ impl Router {
 
     /// Calls a replica of this cell once, whether it leads or not.
     pub(crate) async fn call_sibling(&self, replica: &ReplicaName, request: Request) -> Outcome {
-        self.check_level(request.level())?;
+        self.check_level(&request)?;
         let to = (replica.clone(), self.mesh.identity().incarnation);
         self.call_replica(to, None, request, &mut LeaderSearch::default()).await
     }
@@ -101,14 +101,16 @@ impl Router {
             return Err(Failure::misrouted(why));
         }
         // A replica that has just restarted does not know its level yet.
-        self.check_level(request.level()).map_err(|failure| Failure { is_misrouted: true, ..failure })?;
+        self.check_level(&request).map_err(|failure| Failure { is_misrouted: true, ..failure })?;
         let host = self.host.get().and_then(Weak::upgrade);
         host.ok_or_else(|| Failure::misrouted("this replica is starting or stopping"))?.serve(request).await
     }
 
     /// Below this level, other replicas may not know the connection's purpose, or the request.
-    fn check_level(&self, needed: Level) -> Result<(), Failure> {
-        if self.view.level() >= needed {
+    fn check_level(&self, request: &Request) -> Result<(), Failure> {
+        let level = self.view.level();
+        let needed = if level == Level::NEWEST { level } else { request.level() };
+        if level >= needed {
             return Ok(());
         }
         let detail = format!(
@@ -124,10 +126,10 @@ impl Router {
         cell: impl Fn() -> Option<CellName>,
     ) -> Outcome {
         let began = Instant::now();
-        while self.check_level(request.level()).is_err() && began.elapsed() < LEVEL_KNOWN_WITHIN {
+        while self.check_level(request).is_err() && began.elapsed() < LEVEL_KNOWN_WITHIN {
             sleep(RETRY.max).await;
         }
-        self.check_level(request.level())?;
+        self.check_level(request)?;
         let mut last = String::from("no response");
         let attempts = async {
             let (mut search, mut pause) = (LeaderSearch::default(), RETRY.first);
@@ -189,7 +191,7 @@ impl Router {
             if name == self.mesh.identity().replica {
                 return Some((self.serve_here(request).await, None));
             }
-            let response = self.link(to).call(|id| encode(&Call { id, key, request })).await?;
+            let response = self.link(to).call(|id| encode(&(id, key, AtLevel(&request, self.view.level())))).await?;
             if !response.owners.is_empty() {
                 self.descriptors.merge_claims(&response.owners);
             }

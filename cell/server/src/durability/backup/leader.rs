@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use cell_backup::Writer;
 use cell_core::State;
-use cell_raft::Status;
 use cell_raft::archive::Unsent;
 use cell_types::restore::RestoreStage;
 use cell_types::{Era, Level, NodeId};
@@ -18,6 +17,7 @@ use super::error::Error;
 use super::ledger::{Ledger, Task};
 use super::session::Session;
 use super::{Backups, Parts, Settings, base, copies, log, resume, settings, survey, verify};
+use crate::common::workers::{Term, Worker};
 
 /// How often a task checks whether it has work.
 pub(super) const TICK: Duration = Duration::from_millis(200);
@@ -40,25 +40,17 @@ pub(super) struct Leader {
     session: watch::Sender<Option<Arc<Session>>>,
 }
 
-/// Runs for as long as the replica does.
-pub(super) async fn follow_terms(backups: Arc<Backups>, settings: Settings) {
-    let mut status = backups.parts.replica.status();
-    let leadership = |status: &Status| status.term_led().zip(status.node).filter(|_| status.bootstrapped);
-    let has_claimed = AtomicBool::new(false);
-    loop {
-        let elected =
-            status.wait_for(|status| leadership(status).is_some()).await.ok().and_then(|status| leadership(&status));
-        let Some((term, node)) = elected else { return };
-        let leader = Arc::new(Leader::new(backups.parts.clone(), settings.clone()));
-        backups.set_leader(Some(leader.clone()));
-        tokio::select! {
-            biased;
-            _ = status.wait_for(|status| leadership(status) != elected) => {}
-            never = Box::pin(leader.lead_until_halted(term, node, &has_claimed)) => match never {},
+pub(super) fn worker(backups: &Arc<Backups>, settings: Settings) -> Worker {
+    let run = async |(backups, settings, has_claimed): (Arc<Backups>, Settings, Arc<AtomicBool>), term: Term| {
+        if backups.parts.replica.status().wait_for(|status| status.bootstrapped).await.is_ok() {
+            let leader = Arc::new(Leader::new(backups.parts.clone(), settings));
+            backups.set_leader(Some(leader.clone()));
+            match Box::pin(leader.lead_until_halted(term.number, term.node, &has_claimed)).await {}
         }
-        backups.set_leader(None);
-        leader.close();
-    }
+    };
+    Worker::for_term("backup", &(backups.clone(), settings, Arc::default()), run).cleaned_up_by(backups, |backups| {
+        backups.set_leader(None).inspect(|leader| leader.close());
+    })
 }
 
 impl Leader {

@@ -54,6 +54,7 @@ use crate::cluster::rpc::Router;
 use crate::common::application::Files;
 use crate::common::standing::SharedStanding;
 use crate::common::vital;
+use crate::common::workers::Workers;
 use crate::durability::pieces::Pieces;
 use crate::durability::restore::{OpenSource, Source, SourceKind, Sources};
 
@@ -140,7 +141,7 @@ pub struct Backups {
 }
 
 impl Backups {
-    pub(crate) fn start(settings: Option<Settings>, parts: Parts) -> Arc<Self> {
+    pub(crate) fn start(settings: Option<Settings>, parts: Parts, workers: &Workers) -> Arc<Self> {
         let backups = Arc::new(Self {
             parts,
             settings: settings.clone(),
@@ -153,7 +154,7 @@ impl Backups {
                 let cluster = ClusterFile { cluster: backups.parts.cluster.clone(), uid };
                 vital::spawn(probe::run(backups.clone(), store, cluster));
             }
-            vital::spawn(leader::follow_terms(backups.clone(), settings));
+            workers.add(leader::worker(&backups, settings));
         }
         backups
     }
@@ -275,9 +276,10 @@ impl Backups {
         self.leader.lock().expect("no panic under this lock").clone()
     }
 
-    fn set_leader(&self, leader: Option<Arc<Leader>>) {
+    /// Returns the one before.
+    fn set_leader(&self, leader: Option<Arc<Leader>>) -> Option<Arc<Leader>> {
         self.has_led.fetch_or(leader.is_some(), Ordering::Relaxed);
-        *self.leader.lock().expect("no panic under this lock") = leader;
+        std::mem::replace(&mut self.leader.lock().expect("no panic under this lock"), leader)
     }
 }
 

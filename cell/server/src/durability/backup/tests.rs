@@ -4,10 +4,10 @@ use std::io;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-use cell_admin::{Refusal, Users};
+use cell_admin::users::{BackupNote, StepCall, UserStep};
 use cell_backup::{Catalog, Chain, Fault, Key, MemoryStore, NOTES_PREFIX, Store, Target};
 use cell_core::Command;
-use cell_core::record::{Recipient, SendMessage};
+use cell_core::record::{Actor, Change, Recipient, SendMessage};
 use cell_gateway::token::{JwtKeys, JwtRules};
 use cell_raft::seams::{Clock, Connection, Wire};
 use cell_raft::{BootstrapRecord, Options};
@@ -17,7 +17,7 @@ use futures_util::future::BoxFuture;
 use tokio::time::{Instant, sleep};
 
 use super::{Destination, Settings, Stores};
-use crate::chat::users::ReplicaUsers;
+use crate::chat::accounts::data::UserData;
 use crate::cluster::mover::MoveRate;
 use crate::cluster::peers::LocalIdentity;
 use crate::process::assembly::{Assembly, CrossCellOptions, Limits, Machine};
@@ -109,15 +109,15 @@ impl Cell {
 
     async fn send(&self, mid: u128) -> Timestamp {
         sleep(Duration::from_millis(10)).await;
-        let send = SendMessage {
-            sender: "alice".parse().unwrap(),
-            to: Recipient::User("bob".parse().unwrap()),
-            mid: MessageId::from_u128(mid),
-            body: Body::from_checked("\"hello\"".to_owned().into()),
-            after: None,
-            re: None,
-        };
-        self.assembly.replica.propose(Command::Send(send)).await.unwrap();
+        let send = Change::new(
+            Actor::User("alice".parse().unwrap()),
+            SendMessage::new(
+                Recipient::User("bob".parse().unwrap()),
+                MessageId::from_u128(mid),
+                Body::from_checked("\"hello\"".to_owned().into()),
+            ),
+        );
+        self.assembly.replica.propose(Command::from(send)).await.unwrap();
         self.assembly.replica.applied_state().unwrap().time
     }
 
@@ -259,16 +259,17 @@ async fn a_missing_object_or_an_emptied_store_causes_a_new_base() {
 #[tokio::test(start_paused = true)]
 async fn erasures_and_revocations_succeed_only_with_their_notes() {
     let cell = Cell::backed_up().await;
-    let (users, alice) = (ReplicaUsers::new(IDENTITY.clone(), &cell.assembly), || "alice".parse().unwrap());
+    let users = UserData::new(cell.assembly.home.clone(), cell.assembly.backups.clone());
+    let note = async |step| users.step(StepCall::new("alice".parse().unwrap(), step)).await.unwrap().parse().unwrap();
     cell.store.set_fault(Some(Fault::Full));
-    for outcome in
-        [users.revoke_tokens(alice(), None).await.map(drop), users.erase_user(alice(), Vec::new(), None).await]
-    {
-        assert!(matches!(outcome, Err(Refusal::Conflict(why)) if why.starts_with("the change took effect")));
+    for step in [UserStep::Revoke, UserStep::EraseUser] {
+        assert!(matches!(note(step).await, BackupNote::Missing(why) if why.starts_with("the change took effect")));
     }
 
     cell.store.set_fault(None);
-    users.revoke_tokens(alice(), None).await.unwrap();
-    users.erase_user(alice(), Vec::new(), None).await.unwrap();
+    assert_eq!(
+        [note(UserStep::Revoke).await, note(UserStep::EraseUser).await],
+        [BackupNote::Stored, BackupNote::Stored]
+    );
     assert_eq!(cell.store.list(NOTES_PREFIX).await.unwrap().len(), 2);
 }

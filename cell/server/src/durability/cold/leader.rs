@@ -8,7 +8,6 @@ use std::time::Duration;
 use cell_backup::{Code, Holders};
 use cell_core::State;
 use cell_core::cold::{Segment, SegmentId};
-use cell_raft::Status;
 use cell_types::cold::{ColdProblem, ColdRun, ColdStatus, ColdTask};
 use cell_types::{Level, OwnedRange};
 use tokio::task::yield_now;
@@ -16,6 +15,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::garbage::Census;
 use super::{Enabled, Error, audit, lock, repair, seal, verify};
+use crate::common::workers::Worker;
 
 /// How often a task checks whether it has work.
 pub(super) const TICK: Duration = Duration::from_millis(200);
@@ -74,44 +74,39 @@ pub(super) enum Source {
     Verify,
 }
 
-/// Runs for as long as the replica does. A cell that is rolled back or fenced writes and deletes nothing.
-pub(super) async fn follow_terms(cold: Arc<Enabled>, is_idle: Arc<dyn Fn() -> bool + Send + Sync>) {
-    let (replica, mut status) = (&cold.parts.replica, cold.parts.replica.status());
-    let term = |status: &Status| status.term_led().filter(|_| status.bootstrapped);
-    while let Some(elected) = status.wait_for(|status| term(status).is_some()).await.ok().map(|status| term(&status)) {
-        let leader = Arc::new(Leader {
-            cold: cold.clone(),
-            is_idle: is_idle.clone(),
-            changing: <_>::default(),
-            ledger: <_>::default(),
-        });
-        let halted = async {
-            while cold.parts.fencing.why_halted().is_none() {
-                sleep(TICK).await;
-            }
-        };
-        let lead = async {
-            while replica.level() < Level::OLDEST || replica.read_index().await.is_err() {
-                sleep(TICK).await;
-            }
-            *lock(&cold.leader) = Some(leader.clone());
-            tokio::select! {
-                biased;
-                never = Box::pin(leader.watch()) => never,
-                never = Box::pin(repair::run(&leader)) => never,
-                never = Box::pin(audit::run(&leader)) => never,
-                never = Box::pin(verify::run(&leader)) => never,
-                never = Box::pin(seal::run(&leader)) => never,
-            }
-        };
+type IsIdle = Arc<dyn Fn() -> bool + Send + Sync>;
+
+pub(super) fn worker(cold: &Arc<Enabled>, is_idle: IsIdle) -> Worker {
+    Worker::for_term("cold_storage", &(cold.clone(), is_idle), |(cold, is_idle), _| lead(cold, is_idle))
+        .cleaned_up_by(cold, |cold| *lock(&cold.leader) = None)
+}
+
+/// A cell that is rolled back or fenced writes and deletes nothing.
+async fn lead(cold: Arc<Enabled>, is_idle: IsIdle) {
+    let leader = Arc::new(Leader { cold: cold.clone(), is_idle, changing: <_>::default(), ledger: <_>::default() });
+    let halted = async {
+        while cold.parts.fencing.why_halted().is_none() {
+            sleep(TICK).await;
+        }
+    };
+    let work = async {
+        while cold.parts.replica.level() < Level::OLDEST || cold.parts.replica.read_index().await.is_err() {
+            sleep(TICK).await;
+        }
+        *lock(&cold.leader) = Some(leader.clone());
         tokio::select! {
             biased;
-            _ = status.wait_for(|status| term(status) != elected) => {}
-            () = halted => {}
-            never = lead => match never {},
+            never = Box::pin(leader.watch()) => never,
+            never = Box::pin(repair::run(&leader)) => never,
+            never = Box::pin(audit::run(&leader)) => never,
+            never = Box::pin(verify::run(&leader)) => never,
+            never = Box::pin(seal::run(&leader)) => never,
         }
-        *lock(&cold.leader) = None;
-        sleep(TICK).await;
+    };
+    tokio::select! {
+        biased;
+        () = halted => *lock(&cold.leader) = None,
+        never = work => match never {},
     }
 }
 

@@ -49,6 +49,7 @@ use crate::cluster::peers::FencingState;
 use crate::cluster::rpc::Router;
 use crate::common::standing::SharedStanding;
 use crate::common::vital;
+use crate::common::workers::Workers;
 use crate::durability::pieces::Pieces;
 
 /// Requests to the store that run at once.
@@ -146,10 +147,15 @@ impl Cold {
     }
 
     /// Starts the leader's tasks. They leave half of the time to users, unless the cell `is_idle`.
-    pub(crate) fn start(&self, volume: Arc<dyn Volume>, is_idle: impl Fn() -> bool + Send + Sync + 'static) {
+    pub(crate) fn start(
+        &self,
+        volume: Arc<dyn Volume>,
+        workers: &Workers,
+        is_idle: impl Fn() -> bool + Send + Sync + 'static,
+    ) {
         if let Some(enabled) = &self.enabled {
             vital::spawn(store_file::maintain(enabled.clone(), volume));
-            vital::spawn(leader::follow_terms(enabled.clone(), Arc::new(is_idle)));
+            workers.add(leader::worker(enabled, Arc::new(is_idle)));
         }
     }
 

@@ -4,10 +4,12 @@
 use std::time::Duration;
 
 use cell_core::{BacklogKey, BacklogMark, Command, Reply, State};
-use cell_raft::Replica;
-use cell_types::Era;
+use cell_raft::{Replica, Unavailable};
 use cell_types::restore::RestoreStage;
+use cell_types::{Backoff, Era};
 use tokio::time::sleep;
+
+use crate::common::workers::Worker;
 
 /// The interval between checks while there is nothing to do.
 const IDLE_PAUSE: Duration = Duration::from_millis(200);
@@ -18,27 +20,17 @@ const DELIVERY_PAUSE: Duration = Duration::from_millis(50);
 /// Rows of the backlog that are read under the state's lock at once.
 const MARKS_MAX: usize = 512;
 
-/// Runs until it is dropped.
-pub(super) async fn run(replica: Replica) {
-    loop {
-        let has_more = match next_command(&replica).await {
-            Some(command) => match replica.propose(command).await {
-                Ok(reply) => reply == Reply::InProgress,
-                Err(error) => {
-                    tracing::debug!(%error, "a step of the resync failed; will retry");
-                    false
-                }
-            },
-            None => false,
-        };
-        if !has_more {
-            sleep(IDLE_PAUSE).await;
-        }
-    }
+pub(super) fn worker(replica: &Replica) -> Worker {
+    Worker::periodic("resync", replica, Backoff { first: IDLE_PAUSE, max: IDLE_PAUSE }, async |replica: Replica| {
+        while let Some(command) = next_command(&replica).await
+            && replica.propose(command).await? == Reply::InProgress
+        {}
+        Ok::<_, Unavailable>(())
+    })
 }
 
 async fn next_command(replica: &Replica) -> Option<Command> {
-    match stage_led(replica)? {
+    match stage(replica)? {
         // The other half of the backlog is for clients' messages.
         (era, RestoreStage::Resyncing | RestoreStage::Sweeping) => replica
             .read(|state| state.backlog_len() <= state.backlog_limit() / 2)?
@@ -48,14 +40,13 @@ async fn next_command(replica: &Replica) -> Option<Command> {
     }
 }
 
-/// `None` unless this replica leads a cell that has taken part in a restore.
-fn stage_led(replica: &Replica) -> Option<(Era, RestoreStage)> {
-    replica.status().borrow().term_led()?;
+/// `None` unless the cell has taken part in a restore.
+fn stage(replica: &Replica) -> Option<(Era, RestoreStage)> {
     replica.read(State::restore)?.map(|restore| (restore.era, restore.stage))
 }
 
 /// Passes through the backlog once, and waits until each row is delivered as far as it was due. The backlog of a busy cell is
-/// never empty. `None` if the leadership or the restore has ended meanwhile.
+/// never empty. `None` if the restore has ended meanwhile.
 async fn until_delivered(replica: &Replica, era: Era) -> Option<()> {
     let mut after: Option<BacklogKey> = None;
     loop {
@@ -65,7 +56,7 @@ async fn until_delivered(replica: &Replica, era: Era) -> Option<()> {
         let mut marks: Vec<_> = replica.query(|state| keys.into_iter().map(|key| state.backlog_mark(key)).collect())?;
         while !marks.is_empty() {
             sleep(DELIVERY_PAUSE).await;
-            stage_led(replica).filter(|now| *now == (era, RestoreStage::Delivering))?;
+            stage(replica).filter(|now| *now == (era, RestoreStage::Delivering))?;
             marks = replica.query(|state| undelivered(state, marks))?;
         }
     }

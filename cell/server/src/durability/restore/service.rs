@@ -23,6 +23,7 @@ use super::{
 use crate::cluster::calls::records_all;
 use crate::common::application::Subscription;
 use crate::common::vital;
+use crate::common::workers::Workers;
 use crate::durability::pieces::Pieces;
 
 /// A load fails when the store has been unreachable for this long.
@@ -47,14 +48,15 @@ struct Current {
 }
 
 impl Restorer {
-    /// Also starts the task that drives the resync whenever this replica leads.
+    /// Also adds the worker that drives the resync.
     pub fn start(
         replica: Replica,
         sources: Sources,
         pieces: Arc<Pieces>,
         subscriptions: Vec<Subscription>,
+        workers: &Workers,
     ) -> Arc<Self> {
-        vital::spawn(resync::run(replica.clone()));
+        workers.add(resync::worker(&replica));
         Arc::new(Self { replica, sources, pieces, subscriptions, current: Mutex::new(None) })
     }
 

@@ -8,7 +8,7 @@ use cell_backup::{
     BaseName, ClusterFile, Done, Fault, Key, Log, LogName, MemoryStore, Note, NoteKind, OwnedRange, Salt, State, Store,
     Writer,
 };
-use cell_core::record::{Recipient, SendMessage};
+use cell_core::record::{Actor, Change, Recipient, SendMessage};
 use cell_core::{Command, Effect};
 use cell_raft::archive::AppliedState;
 use cell_raft::load::{Loader, encode_header};
@@ -116,15 +116,15 @@ impl Backup {
     async fn send(&mut self) -> Timestamp {
         // Log times have a resolution of milliseconds.
         tokio::time::sleep(Duration::from_millis(3)).await;
-        let send = SendMessage {
-            sender: "alice".parse().unwrap(),
-            to: Recipient::User("bob".parse().unwrap()),
-            mid: MessageId::from_u128(self.times.len() as u128),
-            body: Body::from_checked("\"hello\"".to_owned().into()),
-            after: None,
-            re: None,
-        };
-        self.replica.propose(Command::Send(send)).await.unwrap();
+        let send = Change::new(
+            Actor::User("alice".parse().unwrap()),
+            SendMessage::new(
+                Recipient::User("bob".parse().unwrap()),
+                MessageId::from_u128(self.times.len() as u128),
+                Body::from_checked("\"hello\"".to_owned().into()),
+            ),
+        );
+        self.replica.propose(Command::from(send)).await.unwrap();
         let time = self.replica.applied_state().unwrap().time;
         self.times.push(time);
         time

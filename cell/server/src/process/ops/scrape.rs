@@ -20,6 +20,7 @@ use tracing_appender::non_blocking::ErrorCounter;
 use self::writer::MetricWriter;
 use crate::chat::home::Home;
 use crate::cluster::delivery::Dispatcher;
+use crate::common::workers::Workers;
 use crate::durability::backup::Backups;
 use crate::process::assembly::{Assembly, GatewayAssembly};
 use crate::process::os::tls::Validity;
@@ -41,7 +42,14 @@ impl Scrape {
         meters.register(&mut registry);
         assembly.subscriptions.register(&mut registry);
         let clients = Clients { gateway, token_keys, lines_dropped, certificate };
-        Self { registry }.with(clients).with(Live { home, replica, dispatcher, volume, backups })
+        Self { registry }.with(clients).with(Live {
+            home,
+            replica,
+            dispatcher,
+            volume,
+            backups,
+            workers: assembly.workers.clone(),
+        })
     }
 
     /// Like [`Self::new`], without the metrics of a replica.
@@ -125,6 +133,7 @@ struct Live {
     dispatcher: Arc<Dispatcher>,
     volume: Arc<dyn Volume>,
     backups: Arc<Backups>,
+    workers: Arc<Workers>,
 }
 
 impl fmt::Debug for Live {
@@ -155,6 +164,7 @@ impl Collector for Live {
             waiting,
         )?;
         write.replica(&self.replica.status().borrow())?;
+        write.workers(&self.workers.statuses())?;
         let now = self.replica.time();
         if let Some(ahead) = self.replica.read(|state| state.log_time().since(now)) {
             write.gauge(
@@ -167,7 +177,7 @@ impl Collector for Live {
         if let Some(backup) = self.backups.status() {
             write.backup(&backup, now)?;
         }
-        if let Some(cold) = self.home.cold.status() {
+        if let Some(cold) = self.home.leader.cold.status() {
             write.cold(&cold)?;
         }
         let off = self.replica.clock_offset().as_secs();

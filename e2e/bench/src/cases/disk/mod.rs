@@ -6,7 +6,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use cell_core::record::*;
+use cell_core::record::{Actor, Change, *};
 use cell_core::state::RewrittenFile;
 use cell_core::view::HistoryPage;
 use cell_core::{Batch, Command, LogPosition, Reply, State};
@@ -137,7 +137,7 @@ impl Replica {
         let (high, low) = (self.now.as_millis() << 16 | 0x7000 | text.random() >> 52, 1 << 63 | text.random() >> 2);
         let mid = MessageId::from_u128(u128::from(high) << 64 | u128::from(low));
         let body = Body::from_checked(text.body(load.body_len).into());
-        Command::Send(SendMessage { sender, to: Recipient::User(other), mid, body, after: None, re: None })
+        Command::from(Change::new(Actor::User(sender), SendMessage::new(Recipient::User(other), mid, body)))
     }
 
     /// The mean CPU time of a page of 50 messages at a random place. The cache is cold at first.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cell_types::{ConversationId, Cseq, Eseq, MemberChange, Ttl};
 
-use crate::record::{Amend, AmendKind, Block, Import, ImportOutcome, SetTimer, Violation};
+use crate::record::*;
 use crate::stored::Setting;
 use crate::tests::import::{appended, batch, imported_into};
 use crate::tests::test_cell::*;
@@ -49,7 +49,7 @@ fn a_repeat_changes_nothing_regardless_of_its_boundaries_and_later_events() {
     cell.apply(batch("alice", "bob", 0..20));
     cell.apply(batch("alice", "bob", 20..40));
     let (by, conversation) = (user("alice"), direct("alice", "bob"));
-    cell.apply(Amend { by, conversation, cseq: Cseq::new(1), change: AmendKind::Delete });
+    cell.apply(client(by, Amend::new(conversation, Cseq::new(1), AmendKind::Delete)));
     cell.send("bob", "alice", "live");
     let mailbox = cell.mailbox("bob");
 
@@ -123,7 +123,7 @@ fn time_does_not_decrease_across_batches_and_former_members_cannot_be_senders() 
 #[test]
 fn a_blocked_sender_is_refused() {
     let mut cell = TestCell::at_newest_level();
-    cell.apply(Block { by: user("bob"), user: user("alice"), on: true });
+    cell.apply(client(user("bob"), Block::new(user("alice"), true)));
     assert_eq!(cell.apply(batch("alice", "bob", 0..1)), rejected(Rejection::Blocked));
 }
 
@@ -131,7 +131,7 @@ fn a_blocked_sender_is_refused() {
 fn every_member_has_read_them_and_no_timer_applies() {
     let mut cell = TestCell::at_newest_level();
     let id = cell.group_of(3);
-    cell.apply(SetTimer { by: user("alice"), conversation: id, ttl: Ttl::try_from(60_000).ok() });
+    cell.apply(client(user("alice"), SetTimer::new(id, Ttl::try_from(60_000).ok())));
     cell.apply(imported_into(id, "u1", 0..2));
     assert_eq!(history(&cell, id).iter().map(|message| message.exp).collect::<Vec<_>>(), [None, None]);
     assert_eq!(cell.state.receipts(&user("alice"), id, Cseq::new(2), None).unwrap().unwrap().items.len(), 3);

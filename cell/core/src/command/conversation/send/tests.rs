@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::Command;
+use crate::record::*;
 use crate::row::{Outbox, OutboxKey};
 use crate::tests::test_cell::*;
 
@@ -29,7 +30,7 @@ fn a_message_has_the_log_time_which_never_goes_back() {
     cell.wait(DAY);
     cell.send("alice", "bob", "one");
     let later = cell.state.log_time();
-    let send = Command::Send(cell.message("alice", "bob", "two"));
+    let send = Command::from(cell.message("alice", "bob", "two"));
     let batch = crate::Batch { stamp: START, commands: vec![send] };
     let replies = cell.state.apply(position(9), &batch, &mut Vec::new()).unwrap();
     assert!(matches!(replies[..], [Reply::Sent { ts, .. }] if ts == later));
@@ -39,10 +40,10 @@ fn a_message_has_the_log_time_which_never_goes_back() {
 fn a_retried_send_is_answered_again_but_stored_once() {
     let mut cell = TestCell::new();
     let send = cell.message("alice", "bob", "hello");
-    let Reply::Sent { ts: first, .. } = cell.apply(Command::Send(send.clone())) else { panic!() };
+    let Reply::Sent { ts: first, .. } = cell.apply(Command::from(send.clone())) else { panic!() };
     cell.take_effects();
     cell.wait(DAY);
-    let again = cell.apply(Command::Send(send));
+    let again = cell.apply(Command::from(send));
     assert!(matches!(again, Reply::Sent { ts, again: true, .. } if ts == first));
     assert!(cell.take_effects().is_empty());
     assert_eq!(cell.messages("alice", "bob"), ["1 hello"]);
@@ -52,65 +53,63 @@ fn a_retried_send_is_answered_again_but_stored_once() {
 fn addressing_by_user_or_by_conversation_is_equivalent() {
     let mut cell = TestCell::new();
     let mut send = cell.message("alice", "bob", "hello");
-    assert_eq!(sent(1), cell.apply(Command::Send(send.clone())));
+    assert_eq!(sent(1), cell.apply(Command::from(send.clone())));
     send.to = Recipient::Conversation(direct("alice", "bob"));
-    assert_eq!(sent_again(1), cell.apply(Command::Send(send)));
+    assert_eq!(sent_again(1), cell.apply(Command::from(send)));
 }
 
 #[test]
 fn deduplication_precedes_the_after_check_and_refuses_another_body() {
     let mut cell = TestCell::new();
     let mut send = cell.message("alice", "bob", "hello");
-    cell.apply(Command::Send(send.clone()));
+    cell.apply(Command::from(send.clone()));
     send.after = Some(cell.message("alice", "bob", "never sent").mid);
-    assert_eq!(sent_again(1), cell.apply(Command::Send(send.clone())));
+    assert_eq!(sent_again(1), cell.apply(Command::from(send.clone())));
     send.body = body("hullo");
-    assert_eq!(cell.apply(Command::Send(send)), rejected(Rejection::MidReuse));
+    assert_eq!(cell.apply(Command::from(send)), rejected(Rejection::MidReuse));
 }
 
 #[test]
 fn a_mid_is_scoped_to_its_sender_and_conversation() {
     let mut cell = TestCell::new();
     let alices = cell.message("alice", "bob", "from alice");
-    let bobs = SendMessage { mid: alices.mid, ..cell.message("bob", "alice", "from bob") };
-    let elsewhere = SendMessage { mid: alices.mid, ..cell.message("alice", "carol", "elsewhere") };
-    assert_eq!(sent(1), cell.apply(Command::Send(alices)));
-    assert_eq!(sent(2), cell.apply(Command::Send(bobs)));
-    assert_eq!(sent(1), cell.apply(Command::Send(elsewhere)));
+    let bobs = Sending { mid: alices.mid, ..cell.message("bob", "alice", "from bob") };
+    let elsewhere = Sending { mid: alices.mid, ..cell.message("alice", "carol", "elsewhere") };
+    assert_eq!(sent(1), cell.apply(Command::from(alices)));
+    assert_eq!(sent(2), cell.apply(Command::from(bobs)));
+    assert_eq!(sent(1), cell.apply(Command::from(elsewhere)));
 }
 
 #[test]
 fn a_message_with_a_missing_predecessor_is_refused_creates_nothing_and_leaves_its_mid_free() {
     let mut cell = TestCell::new();
     let (first, second) = (cell.message("alice", "bob", "one"), cell.message("alice", "bob", "two"));
-    let second = SendMessage { after: Some(first.mid), ..second };
+    let second = Sending { after: Some(first.mid), ..second };
     let nothing = cell.dump();
-    assert_eq!(cell.apply(Command::Send(second.clone())), rejected(Rejection::OutOfOrder));
+    assert_eq!(cell.apply(Command::from(second.clone())), rejected(Rejection::OutOfOrder));
     let bare = |rows: Vec<(Vec<u8>, Vec<u8>)>| rows.into_iter().filter(|(key, _)| key[0] == 1).collect::<Vec<_>>();
     assert_eq!(bare(cell.dump()), bare(nothing));
-    assert_eq!(sent(1), cell.apply(Command::Send(first)));
-    assert_eq!(sent(2), cell.apply(Command::Send(second)));
+    assert_eq!(sent(1), cell.apply(Command::from(first)));
+    assert_eq!(sent(2), cell.apply(Command::from(second)));
 }
 
 #[test]
 fn after_means_the_senders_own_message() {
     let mut cell = TestCell::new();
     let first = cell.message("alice", "bob", "one");
-    let reply = SendMessage { after: Some(first.mid), ..cell.message("bob", "alice", "two") };
-    cell.apply(Command::Send(first));
-    assert_eq!(cell.apply(Command::Send(reply)), rejected(Rejection::OutOfOrder));
+    let reply = Sending { after: Some(first.mid), ..cell.message("bob", "alice", "two") };
+    cell.apply(Command::from(first));
+    assert_eq!(cell.apply(Command::from(reply)), rejected(Rejection::OutOfOrder));
 }
 
 #[test]
 fn a_conversation_does_not_exist_for_non_members() {
     let mut cell = TestCell::new();
-    let intruder = SendMessage {
-        to: Recipient::Conversation(direct("alice", "bob")),
-        ..cell.message("carol", "bob", "let me in")
-    };
-    assert_eq!(cell.apply(Command::Send(intruder.clone())), rejected(Rejection::NoSuchConversation));
+    let intruder =
+        Sending { to: Recipient::Conversation(direct("alice", "bob")), ..cell.message("carol", "bob", "let me in") };
+    assert_eq!(cell.apply(Command::from(intruder.clone())), rejected(Rejection::NoSuchConversation));
     cell.send("alice", "bob", "hello");
-    assert_eq!(cell.apply(Command::Send(intruder)), rejected(Rejection::NoSuchConversation));
+    assert_eq!(cell.apply(Command::from(intruder)), rejected(Rejection::NoSuchConversation));
     assert_eq!(cell.messages("alice", "bob"), ["1 hello"]);
 }
 

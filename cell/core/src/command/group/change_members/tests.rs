@@ -3,7 +3,7 @@
 use cell_types::{Cseq, GroupHistory};
 
 use super::*;
-use crate::record::MakeGroup;
+use crate::record::*;
 use crate::tests::test_cell::*;
 use crate::view::{Counterpart, HistoryPage};
 
@@ -11,7 +11,7 @@ use crate::view::{Counterpart, HistoryPage};
 fn group(cell: &mut TestCell) -> ConversationId {
     let (maker, mid) = (user("alice"), MessageId::from_u128(1));
     let (name, history, users) = ("trip".to_owned(), GroupHistory::Join, vec![user("bob")]);
-    let Reply::Created { conversation } = cell.apply(MakeGroup { creator: maker, mid, name, history, users }) else {
+    let Reply::Created { conversation } = cell.apply(client(maker, MakeGroup::new(mid, name, history, users))) else {
         panic!()
     };
     cell.take_effects();
@@ -120,9 +120,9 @@ fn a_user_who_is_named_twice_counts_once() {
 }
 
 /// A change for `count` users with a common name prefix, and with its own `mid`.
-fn many(by: &str, id: ConversationId, change: MemberChange, (name, count): (&str, u128)) -> ChangeMembers {
+fn many(by: &str, id: ConversationId, change: MemberChange, (name, count): (&str, u128)) -> Membership {
     let users = (1..=count).map(|n| user(&format!("{name}{n}"))).collect();
-    ChangeMembers { mid: Some(MessageId::from_u128(1_000 + count)), users, ..members(by, id, change, &[]) }
+    Membership { mid: Some(MessageId::from_u128(1_000 + count)), users, ..members(by, id, change, &[]) }
 }
 
 #[test]
@@ -165,7 +165,7 @@ fn the_first_user_added_to_an_empty_group_owns_it() {
     let mut cell = TestCell::new();
     let id = cell.group_of(1);
     let users = [vec![user("alice"); 16], vec![user("bob"), user("carol")]].concat();
-    let add = ChangeMembers { users, ..many("alice", id, MemberChange::Add, ("", 0)) };
+    let add = Membership { users, ..many("alice", id, MemberChange::Add, ("", 0)) };
     assert_eq!(cell.apply(add.clone()), Reply::Done);
     change(&mut cell, id, "alice", MemberChange::Leave, "alice");
     assert_eq!(cell.apply(add.next_part().unwrap()), Reply::Done);
@@ -206,7 +206,7 @@ fn a_demoted_admin_cannot_add_members() {
     let mut cell = TestCell::new();
     let id = group(&mut cell);
     change(&mut cell, id, "alice", MemberChange::Role, "bob");
-    let demote = ChangeMembers { role: Some(MemberRole::Member), ..members("alice", id, MemberChange::Role, &["bob"]) };
+    let demote = Membership { role: Some(MemberRole::Member), ..members("alice", id, MemberChange::Role, &["bob"]) };
     assert_eq!(cell.apply(demote), Reply::Done);
     assert_eq!(change(&mut cell, id, "bob", MemberChange::Add, "carol"), rejected(Rejection::RoleForbids));
 }
@@ -235,8 +235,14 @@ fn the_largest_row_of_a_group_fits_an_entry() {
     let back: Vec<_> = back.iter().map(String::as_str).collect();
     let mut cell = TestCell::new();
     let id = cell.group_of(1);
-    let add = |users| {
-        check_room(&cell.state.tables, &group, &members("alice", id, MemberChange::Add, users)).unwrap().is_ok()
+    let add = |users: &[&str]| {
+        check_room(
+            &cell.state.tables,
+            &group,
+            &ChangeMembers::new(id, None, MemberChange::Add, users.iter().map(|name| user(name)).collect()),
+        )
+        .unwrap()
+        .is_ok()
     };
     assert_eq!([add(&back[1..]), add(&back)], [true, false]);
     assert!(postcard::to_vec(&group).unwrap().len() < 4_500_000);
@@ -259,7 +265,7 @@ fn a_change_is_done_once_under_its_mid() {
     let mid = Some(MessageId::from_u128(9));
     let add = |of: &str| {
         let (by, users) = (user("alice"), vec![user(of)]);
-        ChangeMembers { by, conversation: id, mid, change: MemberChange::Add, users, part: 0, role: None }
+        Membership { by, conversation: id, mid, change: MemberChange::Add, users, part: 0, role: None }
     };
     assert_eq!(cell.apply(add("carol")), Reply::Done);
     change(&mut cell, id, "alice", MemberChange::Remove, "carol");
@@ -276,7 +282,7 @@ fn a_repeat_is_known_after_255_later_changes_of_many_parts() {
     let all: Vec<_> = (0..64).map(|n| format!("u{n}")).collect();
     let all: Vec<_> = all.iter().map(String::as_str).collect();
     let apply = |cell: &mut TestCell, change, mid| {
-        let first = ChangeMembers { mid: Some(MessageId::from_u128(mid)), ..members("alice", id, change, &all) };
+        let first = Membership { mid: Some(MessageId::from_u128(mid)), ..members("alice", id, change, &all) };
         for part in std::iter::successors(Some(first), |part| part.clone().next_part()) {
             assert_eq!(cell.apply(part), Reply::Done);
         }
@@ -320,8 +326,13 @@ fn a_change_that_was_refused_half_way_is_checked_again() {
     change(&mut cell, id, "alice", MemberChange::Role, "bob");
     // Another change in progress temporarily occupies the ID of its second part.
     let beside = many("bob", id, MemberChange::Add, ("u", 32));
-    let mid = MessageId::from_u128(RequestHash::of(&beside).whole().as_u128().wrapping_sub(1 << 64));
-    let kept = ChangeMembers { mid: Some(mid), ..many("bob", id, MemberChange::Add, ("friend", 32)) };
+    let mid = MessageId::from_u128(
+        RequestHash::of(&beside.by, &ChangeMembers::new(id, beside.mid, beside.change, beside.users.clone()))
+            .whole()
+            .as_u128()
+            .wrapping_sub(1 << 64),
+    );
+    let kept = Membership { mid: Some(mid), ..many("bob", id, MemberChange::Add, ("friend", 32)) };
     for first in [&kept, &beside] {
         assert_eq!(cell.apply(first.clone()), Reply::Done);
     }
@@ -332,12 +343,12 @@ fn a_change_that_was_refused_half_way_is_checked_again() {
 }
 
 /// Makes Bob an admin, and returns the first of the two parts of his change.
-fn bob_adds_himself_last(cell: &mut TestCell) -> (ConversationId, ChangeMembers) {
+fn bob_adds_himself_last(cell: &mut TestCell) -> (ConversationId, Membership) {
     let id = group(cell);
     change(cell, id, "alice", MemberChange::Role, "bob");
     let all: Vec<_> = (0..16).map(|n| format!("u{n}")).chain(["bob".to_owned()]).collect();
     let all: Vec<_> = all.iter().map(String::as_str).collect();
-    (id, ChangeMembers { mid: Some(MessageId::from_u128(9)), ..members("bob", id, MemberChange::Add, &all) })
+    (id, Membership { mid: Some(MessageId::from_u128(9)), ..members("bob", id, MemberChange::Add, &all) })
 }
 
 #[test]
@@ -346,7 +357,7 @@ fn a_former_admin_cannot_rejoin_with_the_id_of_a_part() {
     let (id, first) = bob_adds_himself_last(&mut cell);
     assert_eq!([cell.apply(first.clone()), cell.apply(first.clone().next_part().unwrap())], [Reply::Done, Reply::Done]);
     change(&mut cell, id, "alice", MemberChange::Remove, "bob");
-    let forged = ChangeMembers { mid: first.mid.map(|mid| part_of(mid, 1)), ..first };
+    let forged = Membership { mid: first.mid.map(|mid| part_of(mid, 1)), ..first };
     assert_eq!(cell.apply(forged.clone()), rejected(Rejection::MidReuse));
     assert_eq!(cell.apply(forged.next_part().unwrap()), rejected(Rejection::NoSuchConversation));
 }
@@ -376,7 +387,7 @@ fn an_interrupted_change_is_checked_again_after_a_timeout() {
 fn large_group(cell: &mut TestCell) -> ConversationId {
     let users: Vec<_> = (0..300).map(|n| user(&format!("u{n}"))).chain([user("bob")]).collect();
     let (maker, mid) = (user("alice"), MessageId::from_u128(1));
-    let make = MakeGroup { creator: maker, mid, name: "town".to_owned(), history: GroupHistory::All, users };
+    let make = client(maker, MakeGroup::new(mid, "town".to_owned(), GroupHistory::All, users));
     let Reply::Created { conversation: id } = cell.apply(make) else { panic!() };
     broadcast(cell, id);
     cell.take_effects();
@@ -452,8 +463,7 @@ fn effects_of(cell: &mut TestCell, who: &str) -> Vec<String> {
 fn from_the_second_level_on_the_owner_can_transfer_ownership_and_becomes_an_admin() {
     let mut cell = TestCell::new();
     let id = cell.group_of(3);
-    let transfer =
-        |by, to| ChangeMembers { role: Some(MemberRole::Owner), ..members(by, id, MemberChange::Role, &[to]) };
+    let transfer = |by, to| Membership { role: Some(MemberRole::Owner), ..members(by, id, MemberChange::Role, &[to]) };
     assert_eq!(cell.apply(transfer("alice", "u1")), rejected(Rejection::RoleForbids), "as release 0.1.0 applies it");
     cell.apply(crate::record::Activate { level: Level::PINS });
     assert_eq!(cell.apply(transfer("u2", "u1")), rejected(Rejection::RoleForbids));

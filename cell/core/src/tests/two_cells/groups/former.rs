@@ -1,5 +1,6 @@
 //! What a former member of a large group receives, and can fetch.
 
+use crate::record::*;
 use std::time::Duration;
 
 use cell_types::Eseq;
@@ -46,7 +47,7 @@ fn a_former_member_gets_a_head_and_can_fetch_only_the_messages_of_the_membership
         let mut trip = Fixture::large(history);
         ["two", "three", "four"].iter().for_each(|text| trip.send(text));
         let admin = Some(cell_types::MemberRole::Admin);
-        trip.apply(ChangeMembers { role: admin, ..members("alice", trip.id, MemberChange::Role, &["bob"]) });
+        trip.apply(Membership { role: admin, ..members("alice", trip.id, MemberChange::Role, &["bob"]) });
         trip.change(MemberChange::Remove);
         trip.send("after");
         for name in OTHERS {

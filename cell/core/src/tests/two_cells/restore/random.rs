@@ -1,5 +1,6 @@
 //! Random histories in which cells are restored to random points in time, including during another restore.
 
+use crate::record::*;
 use std::time::Duration;
 
 use proptest::prelude::*;
@@ -150,33 +151,37 @@ impl Fixture {
             let (maker, mid, name, users) =
                 (user("alice"), group_mid(number), "trip".to_owned(), vec![user(USERS[number - 5])]);
             let history = if number == 6 { GroupHistory::Join } else { GroupHistory::All };
-            home.apply(MakeGroup { creator: maker, mid, name, history, users });
+            home.apply(client(maker, MakeGroup::new(mid, name, history, users)));
         }
         let group = home.state.tables.group(conversation).unwrap();
         let admin = group.and_then(|group| Some(group.present().max_by_key(|member| member.role)?.user.to_string()));
         let admin = admin.as_deref().unwrap_or(by);
         let head = home.state.tables.conversations.get(&conversation).unwrap().map_or(0, |row| row.head.get());
         let recent = |back| Cseq::new(head.saturating_sub(back).max(1));
-        let amend = |back, change| Amend { by: user(by), conversation, cseq: recent(back), change };
+        let amend = |back, change| client(user(by), Amend::new(conversation, recent(back), change));
         let command: Command = match action {
             Action::Send => return drop(self.send(number, by, other)),
             Action::Edit(back) => amend(back, AmendKind::Edit { mid, body: body(&format!("edit{}", self.now)) }).into(),
             Action::Delete(back) => amend(back, AmendKind::Delete).into(),
-            Action::Read(back) => MarkRead { reader: user(by), conversation, upto: recent(back) }.into(),
-            Action::Hide(back) => Hide { by: user(by), conversation, cseq: recent(back) }.into(),
-            Action::Block(on) => Block { by: user(by), user: user(other), on }.into(),
+            Action::Read(back) => client(user(by), MarkRead::new(conversation, recent(back))).into(),
+            Action::Hide(back) => client(user(by), Hide::new(conversation, recent(back))).into(),
+            Action::Block(on) => client(user(by), Block::new(user(other), on)).into(),
             Action::Change(MemberChange::Leave) => members(by, conversation, MemberChange::Leave, &[by]).into(),
             Action::Change(change) => members(admin, conversation, change, &[by]).into(),
             Action::Grow => {
                 for part in 0..6 {
                     let users = (0..43).map(|number| user(&format!("m{part}x{number}"))).collect();
-                    home.apply(ChangeMembers { users, ..members(admin, conversation, MemberChange::Add, &[]) });
+                    home.apply(Membership { users, ..members(admin, conversation, MemberChange::Add, &[]) });
                 }
                 return;
             }
-            Action::Rename => Rename { by: user(admin), conversation, mid, name: format!("name{}", self.now) }.into(),
+            Action::Rename => client(
+                user(admin),
+                Update { name: Some(format!("name{}", self.now)), ..Update::new(conversation, mid) },
+            )
+            .into(),
             Action::Timer(on) => {
-                SetTimer { by: user(admin), conversation, ttl: Ttl::try_from(u64::from(on) * 86_400_000).ok() }.into()
+                client(user(admin), SetTimer::new(conversation, Ttl::try_from(u64::from(on) * 86_400_000).ok())).into()
             }
             Action::Ack => {
                 let head = self.mailbox_heads()[who].get();
@@ -194,8 +199,8 @@ impl Fixture {
         let id = conversations()[number];
         let to = if number < 6 { Recipient::User(user(other)) } else { Recipient::Conversation(id) };
         let (home, mid) = (self.two.home(id.home()), MessageId::from_u128(self.now.into()));
-        let send = SendMessage { to, mid, ..home.message(from, other, &format!("text{}", self.now)) };
-        home.apply(Command::Send(send))
+        let send = Sending { to, mid, ..home.message(from, other, &format!("text{}", self.now)) };
+        home.apply(Command::from(send))
     }
 
     fn apply_acks(&mut self, cell: usize) {

@@ -24,44 +24,33 @@ impl TwoCells {
             (user(name), Cseq::new(1 + number % 6), number % 3 > 0, MessageId::from_u128(1_000 + mid));
         // Mailboxes count no mentions below level 7.
         let text = if has_views && on { mentioning(other) } else { number.to_string() };
-        let amend = |change| Command::Amend(Amend { by: by.clone(), conversation: id, cseq, change });
-        let update = |data| UpdateGroup { conversation: id, mid, name: None, data };
+        let amend = |change| Command::from(client(by.clone(), Amend::new(id, cseq, change)));
+        let update = |data| Update { data, ..Update::new(id, mid) };
         let command: Command = match action {
             0..4 => return drop(self.reply_in(id, name, &text, (number % 2 == 0).then_some(cseq))),
             4 => amend(AmendKind::Edit { mid, body: body(&text) }),
             5 => amend(AmendKind::Delete),
-            6 => MarkRead { reader: by, conversation: id, upto: cseq }.into(),
-            7 => Command::Hide(Hide { by, conversation: id, cseq }),
-            8 => Command::SetTimer(SetTimer { by, conversation: id, ttl: Ttl::try_from(u64::from(on) * 8_000).ok() }),
+            6 => client(by, MarkRead::new(id, cseq)).into(),
+            7 => Command::from(client(by, Hide::new(id, cseq))),
+            8 => Command::from(client(by, SetTimer::new(id, Ttl::try_from(u64::from(on) * 8_000).ok()))),
             9 => members("alice", id, if on { MemberChange::Add } else { MemberChange::Remove }, &[other]).into(),
             10 => members("alice", id, MemberChange::Role, &[other]).into(),
             11 => members("alice", id, MemberChange::Add, &[&format!("new{number}")]).into(),
-            12 => BackendCommand::Restrict {
-                conversation: id,
-                frozen: number % 7 == 0,
-                silenced: Vec::from_iter(on.then(|| user(other))),
+            12 => backend(Restrict::new(id, number % 7 == 0, Vec::from_iter(on.then(|| user(other))))).into(),
+            13 => {
+                backend(update(if on { DataChange::Set(body(&number.to_string())) } else { DataChange::Remove })).into()
             }
-            .into(),
-            13 => BackendCommand::UpdateGroup(update(if on {
-                DataChange::Set(body(&number.to_string()))
-            } else {
-                DataChange::Remove
-            }))
-            .into(),
-            14 if has_views => BackendCommand::UpdateWith(
-                update(DataChange::Keep),
-                Attributes { tags: Some(Vec::from_iter(on.then(|| tag("a")))), rules: Default::default() },
-            )
+            14 if has_views => backend(Update {
+                attributes: Attributes { tags: Some(Vec::from_iter(on.then(|| tag("a")))), rules: Default::default() },
+                ..update(DataChange::Keep)
+            })
             .into(),
             15 => {
-                let arrange = Arrange { user: by, conversation: id, mute_until: None, archived: Some(on) };
-                return drop(self.write(
-                    None,
-                    Write::Arrange(arrange, Marks { marked: has_views.then_some(number % 2 == 0), notify: None }),
-                ));
+                let marked = has_views.then_some(number % 2 == 0);
+                return drop(self.write(None, client(by, Arrange { archived: Some(on), marked, ..Arrange::new(id) })));
             }
             16 if has_views => {
-                return drop(self.write(None, Write::ReadAll(ReadAll { user: by, tag: on.then(|| tag("a")) })));
+                return drop(self.write(None, client(by, ReadAll::new(on.then(|| tag("a"))))));
             }
             17 => return self.pass(number * 100),
             18 => return self.cells[actor % 2].checkpoint(),

@@ -14,8 +14,8 @@ use cell_types::{ConversationId, FileId, FileInfo};
 use futures_util::future::try_join_all;
 use serde::de::DeserializeOwned;
 
+use super::Attachments;
 use super::FilePage;
-use crate::chat::home::service::Home;
 use crate::cluster::rpc::Router;
 use crate::common::application::Files;
 
@@ -43,7 +43,7 @@ pub(crate) enum Error {
     NoUid,
 }
 
-impl Home {
+impl Attachments {
     pub(crate) async fn check_file_store(&self, cursor: Option<&str>, orphans: Orphans) -> Result<CheckedFiles, Error> {
         let files = self.store()?;
         let store = &*files.store;
@@ -93,7 +93,7 @@ impl Home {
 
     /// A restore may need the only upload of a file, but never one that another has replaced.
     async fn delete_orphan(&self, files: &Files, object: Object) -> Result<(), Error> {
-        if self.delays_deletion(files) && !super::trash::exists(&self.router, object.key).await? {
+        if self.delays_deletion(files) && !super::trash::exists(&self.leader.router, object.key).await? {
             return Ok(self.delete_file(files, object.key).await?);
         }
         Ok(files.store.delete_upload(object).await?)
@@ -116,7 +116,7 @@ impl Home {
         objects: Vec<&'a ListedFile>,
     ) -> Result<Vec<&'a ListedFile>, Failure> {
         let files = objects.iter().map(|listed| listed.object.key.file).collect();
-        let records = records_of(&self.router, id, files).await?;
+        let records = records_of(&self.leader.router, id, files).await?;
         let is_orphan = |(listed, record): &(&ListedFile, Option<FileInfo>)| {
             record.as_ref().is_none_or(|record| record.content.is_some_and(|it| it.upload != listed.object.upload))
         };
@@ -128,7 +128,7 @@ impl Home {
         store: &dyn FileStore,
         (id, file): (ConversationId, FileId),
     ) -> Result<CheckedFiles, Error> {
-        let FilePage { files, next } = call_home(&self.router, id, FileOp::ListFrom(file)).await?;
+        let FilePage { files, next } = call_home(&self.leader.router, id, FileOp::ListFrom(file)).await?;
         let uploaded = |(conversation, file, info): (_, _, FileInfo)| {
             Some((Object { key: FileKey { conversation, file }, upload: info.content?.upload }, info.size))
         };
@@ -151,7 +151,7 @@ impl Home {
             return Ok(None);
         }
         // Its message may have been deleted since it was listed.
-        Ok(super::trash::exists(&self.router, object.key).await?.then(|| stored(object.key, size)))
+        Ok(super::trash::exists(&self.leader.router, object.key).await?.then(|| stored(object.key, size)))
     }
 }
 

@@ -2,30 +2,24 @@
 //!
 //! The rows are the only state, so the next leader, or the range's next owner, continues after any interruption.
 
-use std::sync::Arc;
-use std::time::Duration;
-
 use cell_backup::files::{FileKey, Trash};
-use cell_core::record::FileCommand;
+use cell_core::Command;
 use cell_raft::Unavailable;
+use cell_types::Backoff;
 use futures_util::future::join_all;
-use tokio::time::sleep;
 
+use super::Attachments;
 use super::check;
-use crate::chat::home::service::Home;
 use crate::common::application::Files;
 
-/// The interval between passes. A pass without discarded files reads only memory.
-const PERIOD: Duration = Duration::from_secs(1);
-
-/// The delay after a pass in which the store failed.
-const RETRY_AFTER: Duration = Duration::from_secs(30);
+/// Between passes. A pass without discarded files reads only memory.
+pub(super) const PAUSE: Backoff = Backoff::from_millis(1_000, 30_000);
 
 /// Concurrent deletions, and files per log entry. At 100 ms for each, a cell deletes over a million files per hour.
 const BATCH_LEN: usize = 32;
 
 #[derive(Debug, thiserror::Error)]
-enum Error {
+pub(super) enum Error {
     #[error("failed to delete {count} files from the store: {last}")]
     Store { count: usize, last: cell_backup::store::Error },
     #[error("failed to record the deletions: {0}")]
@@ -34,22 +28,7 @@ enum Error {
     Owner(#[from] check::Error),
 }
 
-impl Home {
-    /// Runs until the process exits. Without a store, discarded files wait until one is configured again.
-    pub(in crate::chat::home) async fn delete_files(self: Arc<Self>, files: Files) {
-        loop {
-            sleep(PERIOD).await;
-            match self.delete_discarded(&files).await {
-                Ok(()) => {}
-                Err(error @ Error::Record(_)) => tracing::debug!(%error, "deletion of attachments interrupted"),
-                Err(error @ (Error::Store { .. } | Error::Owner(_))) => {
-                    tracing::warn!(%error, "the bytes of removed attachments are still stored; will retry");
-                    sleep(RETRY_AFTER).await;
-                }
-            }
-        }
-    }
-
+impl Attachments {
     /// A backup does not copy a bucket, so the bucket must keep what a restore can bring back.
     pub(super) fn delays_deletion(&self, files: &Files) -> bool {
         files.bucket.is_some() && files.lifecycle.backup_retention.is_some()
@@ -57,20 +36,23 @@ impl Home {
 
     pub(super) async fn delete_file(&self, files: &Files, key: FileKey) -> Result<(), cell_backup::store::Error> {
         if self.delays_deletion(files) {
-            Trash::new(files.store.records()).put(&self.replica.options().cell, key, self.replica.time()).await
+            Trash::new(files.store.records())
+                .put(&self.leader.replica.options().cell, key, self.leader.replica.time())
+                .await
         } else {
             files.store.delete(key).await
         }
     }
 
     /// A file that cannot be deleted does not hold up the others.
-    async fn delete_discarded(&self, files: &Files) -> Result<(), Error> {
+    pub(super) async fn delete_discarded(&self, files: &Files) -> Result<(), Error> {
         let (mut after, mut count, mut last) = (None, 0, None);
-        let next = |after| self.replica.read(|state| state.discarded_files(after, BATCH_LEN)).unwrap_or_default();
-        while self.is_leader() && !next(after).is_empty() {
+        let next =
+            |after| self.leader.replica.read(|state| state.discarded_files(after, BATCH_LEN)).unwrap_or_default();
+        while !next(after).is_empty() {
             self.require_owner(files).await?;
             // A deposed leader may list a file that was forgotten since, and reserved again with the same idempotency key.
-            self.replica.read_index().await?;
+            self.leader.replica.read_index().await?;
             let batch = next(after);
             let deletions =
                 batch.iter().map(|&(conversation, file)| self.delete_file(files, FileKey { conversation, file }));
@@ -82,7 +64,7 @@ impl Home {
                 }
             }
             if !deleted.is_empty() {
-                self.replica.propose(FileCommand::Forget(deleted).into()).await?;
+                self.leader.replica.propose(Command::ForgetFiles(deleted)).await?;
             }
             after = batch.last().copied().or(after);
         }

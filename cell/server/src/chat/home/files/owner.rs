@@ -9,9 +9,9 @@ use cell_backup::files::owner::{self, Role};
 use cell_backup::{ClusterFile, cluster};
 use tokio::time::{Instant, sleep};
 
+use super::Attachments;
 use super::check::Error;
 use super::trash;
-use crate::chat::home::Home;
 use crate::common::application::Files;
 
 const TICK: Duration = Duration::from_millis(500);
@@ -24,28 +24,24 @@ const TRASH_PERIOD: Duration = Duration::from_secs(3_600);
 /// The number of objects sampled to decide who owns an unclaimed store. Their names are random.
 const SAMPLE_LEN: usize = 100;
 
-impl Home {
+impl Attachments {
     /// Why this cluster may not delete from the store, for a leader's status.
-    pub fn why_files_are_foreign(&self) -> Option<String> {
-        let custody = &self.application.files.as_ref().filter(|_| self.is_leader())?.lifecycle;
+    pub(crate) fn why_files_are_foreign(&self) -> Option<String> {
+        let custody = &self.leader.application.files.as_ref().filter(|_| self.leader.is_leader())?.lifecycle;
         custody.foreign.lock().expect("no panic under this lock").clone()
     }
 
-    /// As the leader, claims the store and deletes files that have been in its trash for long enough. Runs until the
-    /// process exits.
-    pub(in crate::chat::home) async fn maintain_file_store(self: Arc<Self>, files: Files) {
+    /// Claims the store, and deletes files that have been in its trash for long enough.
+    pub(super) async fn maintain_file_store(self: Arc<Self>, files: Files) {
         let mut trash_due_at = Instant::now();
         loop {
-            if !self.is_leader() {
-                sleep(TICK).await;
-                continue;
-            }
             let was_guest = files.lifecycle.standing.is_guest();
             let pass = async {
                 self.require_owner(&files).await?;
                 if files.bucket.is_some() && Instant::now() >= trash_due_at {
                     let delay = files.lifecycle.backup_retention.unwrap_or_default();
-                    trash::empty(&self.replica, &self.router, Trash::new(files.store.records()), delay).await?;
+                    trash::empty(&self.leader.replica, &self.leader.router, Trash::new(files.store.records()), delay)
+                        .await?;
                     trash_due_at = Instant::now() + TRASH_PERIOD;
                 }
                 Ok(())

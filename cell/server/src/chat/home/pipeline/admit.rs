@@ -1,33 +1,48 @@
-//! Step 1: refuses the commands that cannot succeed now, so that they cost neither a hook call nor a log entry.
+//! Refuses the commands that cannot succeed now, so that they cost neither a hook call nor a log entry.
 
-use std::sync::atomic::Ordering;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use cell_core::Rejection;
 use cell_gateway::home::HomeCommand;
-use cell_protocol::{Command, Failure};
-use cell_types::PlacementKey;
+use cell_protocol::Failure;
+use cell_types::{PlacementKey, Timestamp};
 
-use super::Job;
+use crate::chat::home::caller::Caller;
+use crate::chat::home::leader::Leader;
 use crate::chat::home::refusal::{rejected, revoked};
-use crate::chat::home::service::Home;
-use crate::chat::home::settings::AWAITED;
+use crate::chat::home::settings::CellSettings;
 
-impl Home {
-    pub(super) fn admit(&self, Job { caller, command, .. }: &Job) -> Result<(), Failure> {
+pub(in crate::chat::home) struct Gate {
+    leader: Arc<Leader>,
+    settings: Arc<CellSettings>,
+    /// Lets commands skip a read of the state while no range is frozen.
+    may_be_frozen: AtomicBool,
+    /// Lets commands skip a read of the state while no user is fenced.
+    may_have_fences: AtomicBool,
+}
+
+impl Gate {
+    pub(in crate::chat::home) const fn new(leader: Arc<Leader>, settings: Arc<CellSettings>) -> Self {
+        Self { leader, settings, may_be_frozen: AtomicBool::new(true), may_have_fences: AtomicBool::new(true) }
+    }
+
+    pub(in crate::chat::home) fn note_cell_change(&self) {
+        self.may_be_frozen.store(true, Ordering::Relaxed);
+        self.may_have_fences.store(true, Ordering::Relaxed);
+        self.settings.note_cell_change();
+    }
+
+    pub(super) fn admit(&self, caller: &Caller, command: &HomeCommand) -> Result<(), Failure> {
         if caller.issued_at.is_some_and(|issued_at| self.is_fenced(&caller.user, issued_at)) {
             return Err(revoked());
         }
         if matches!(command, HomeCommand::Acknowledge { .. } | HomeCommand::WatchAs { .. }) {
             // These are answered from memory, and a gateway considers a cell that answers to be up.
-            let is_cut_off = self.replica.status().borrow().is_cut_off;
+            let is_cut_off = self.leader.replica.status().borrow().is_cut_off;
             return if is_cut_off { Err(Failure::misrouted("the cell has no quorum")) } else { Ok(()) };
         }
-        if self.awaits_settings() {
-            return Err(Failure::misrouted(AWAITED));
-        }
-        if matches!(command.client(), Some(Command::Send { files, .. }) if !files.is_empty()) {
-            self.store()?;
-        }
+        self.settings.check()?;
         // `apply` would refuse it too. But gateways retry ten times a second while the target is down, and in the log that would
         // delay the cell's other ranges.
         if self.may_be_frozen.load(Ordering::Relaxed) && self.is_frozen(command.placement(&caller.user)) {
@@ -36,9 +51,19 @@ impl Home {
         Ok(())
     }
 
+    /// Whether an erasure has revoked the tokens that were issued to this user at this time.
+    fn is_fenced(&self, user: &cell_types::UserId, issued_at: Timestamp) -> bool {
+        // The flag is cleared under the state's lock, and so before a later fence sets it.
+        let check = |state: &cell_core::State| {
+            self.may_have_fences.store(state.has_fences(), Ordering::Relaxed);
+            state.is_fenced(user, issued_at)
+        };
+        self.may_have_fences.load(Ordering::Relaxed) && self.leader.replica.read(check) == Some(true)
+    }
+
     fn is_frozen(&self, key: PlacementKey) -> bool {
         // The flag is cleared under the state's lock, and thus before a later freeze sets it.
-        let is_frozen = self.replica.read(|state| {
+        let is_frozen = self.leader.replica.read(|state| {
             let transfers = state.transfers();
             self.may_be_frozen.store(transfers.outgoing.iter().any(|move_| move_.is_frozen), Ordering::Relaxed);
             transfers.is_frozen(key)

@@ -1,22 +1,21 @@
 //! What a client's command costs its cell, estimated before it runs.
 
 use cell_core::INLINE_MEMBERS_MAX;
-use cell_gateway::home::HomeCommand;
+use cell_core::record::{Action, Change, ChangeMembers, Recipient};
 use cell_protocol::Command;
-use cell_protocol::limits::BODY_LEN_MAX;
-use cell_types::{ConversationId, ConversationKind, Cseq, UserId};
+use cell_types::{ConversationId, ConversationKind, MemberChange, UserId};
 
+use super::query::Query;
+use crate::chat::home::executor::Executor;
 use crate::chat::home::fair_queue::Cost;
-use crate::chat::home::service::Home;
+use crate::chat::home::leader::Leader;
+use crate::chat::home::scheduler::READ;
 
 /// A short direct message, which is the unit of work, is stored three times.
 const COPIES_PER_UNIT: usize = 3;
 
 /// Stored bytes that cost as much as one short message.
 const BYTES_PER_UNIT: usize = 1 << 10;
-
-/// The cost of a read, before the size of its answer is known.
-pub(in crate::chat::home) const READ: Cost = Cost { work: 8, bytes: 0 };
 
 /// Profiles that cost as much to read as one short message costs to store.
 const PROFILES_PER_UNIT: u64 = 4;
@@ -27,75 +26,47 @@ const LARGE_GROUP_COPIES: usize = 12;
 /// A new member gets several rows, and may be a new user.
 const NEW_MEMBER_COPIES: usize = 6;
 
-impl Home {
-    /// `None` for commands that are answered from memory, and for a search, whose steps are scheduled individually.
-    pub(super) fn cost_of(&self, user: &UserId, command: &HomeCommand) -> Option<Cost> {
-        let command = match command {
-            HomeCommand::Acknowledge { .. } | HomeCommand::WatchAs { .. } => return None,
-            HomeCommand::Admit { .. } => return Some(READ),
-            HomeCommand::RegisterPush { .. } => return Some(event(Some(2), 0)),
-            HomeCommand::Client(command) | HomeCommand::AsViewer(command) => command,
-        };
-        let mailboxes = || command.conversation().map_or(Some(2), |id| self.mailboxes(user, id));
-        Some(match command {
-            Command::Search { .. } => return None,
-            Command::Profiles { users } => Cost { work: READ.work + users.len() as u64 / PROFILES_PER_UNIT, ..READ },
-            _ if command.order() == cell_protocol::Order::Query => READ,
-            Command::Send { body, .. } | Command::Edit { body, .. } => event(mailboxes(), body.as_bytes().len()),
-            Command::MakeGroup { users, .. } => members(users, 0),
-            Command::AddMembers { users, .. } => members(
-                users,
-                mailboxes().map_or(LARGE_GROUP_COPIES, |size| (size + users.len() / 2).min(INLINE_MEMBERS_MAX)),
-            ),
-            Command::RemoveMembers { users, .. } => {
-                members(users, mailboxes().map_or(LARGE_GROUP_COPIES, |size| size.saturating_sub(users.len() / 2)))
-            }
-            Command::ReadAll { .. } => event(Some(INLINE_MEMBERS_MAX), 0),
-            Command::Report { conversation: Ok(id), cseq, .. } => event(Some(2), self.evidence_len(*id, *cseq)),
-            // No other member gets an event.
-            Command::Clear { .. }
-            | Command::Upload { .. }
-            | Command::Read { .. }
-            | Command::Release { .. }
-            | Command::Hide { .. }
-            | Command::Arrange { .. } => event(Some(2), 0),
-            _ => event(mailboxes(), 0),
-        })
-    }
-
-    /// The bytes that a report of this message stores.
-    pub(super) fn evidence_len(&self, id: ConversationId, cseq: Cseq) -> usize {
-        self.replica.query(|state| state.evidence_len(id, cseq, BODY_LEN_MAX)).unwrap_or(0)
-    }
-
-    /// How many mailboxes get a user's event. `None` in a large group.
-    fn mailboxes(&self, user: &UserId, id: ConversationId) -> Option<usize> {
-        if id.kind() == ConversationKind::Direct {
-            return Some(2);
+/// `None` for a search, whose steps are scheduled individually.
+pub(super) fn of_query(query: &Query) -> Option<Cost> {
+    match query {
+        Query::Member(Command::Search { .. }) => None,
+        Query::Member(Command::Profiles { users }) => {
+            Some(Cost { work: READ.work + users.len() as u64 / PROFILES_PER_UNIT, ..READ })
         }
-        let known = self.replica.query(|state| state.mailboxes_for(user, id)).flatten();
-        Some(known.unwrap_or(1)).filter(|mailboxes| *mailboxes > 0)
+        _ => Some(READ),
     }
 }
 
-/// Whether a cell with a full disk refuses the command. Reading, deleting and leaving stay possible.
-pub(super) fn adds_data(command: &Command) -> bool {
-    matches!(
-        command,
-        Command::Send { .. }
-            | Command::Upload { .. }
-            | Command::Edit { .. }
-            | Command::React { on: true, .. }
-            | Command::MakeGroup { .. }
-            | Command::AddMembers { .. }
-            | Command::ChangeRole { .. }
-            | Command::SetTimer { .. }
-            | Command::Block { on: true, .. }
-            | Command::Pin { on: true, .. }
-            | Command::Rename { .. }
-            | Command::Report { .. }
-            | Command::Join { .. }
-    )
+pub(super) fn of_change(leader: &Leader, executor: &Executor, user: &UserId, change: &Change) -> Cost {
+    let mailboxes = || change.conversation().map_or(Some(2), |id| mailboxes(leader, user, id));
+    let len = || change.stored_body().map_or(0, |body| body.as_bytes().len());
+    match &change.action {
+        Action::Send(send) if matches!(send.to, Recipient::User(_)) => event(Some(2), len()),
+        Action::MakeGroup(make) => members(&make.users, 0),
+        Action::ChangeMembers(ChangeMembers { change: MemberChange::Add, users, .. }) => members(
+            users,
+            mailboxes().map_or(LARGE_GROUP_COPIES, |size| (size + users.len() / 2).min(INLINE_MEMBERS_MAX)),
+        ),
+        Action::ChangeMembers(ChangeMembers { change: MemberChange::Remove, users, .. }) => {
+            members(users, mailboxes().map_or(LARGE_GROUP_COPIES, |size| size.saturating_sub(users.len() / 2)))
+        }
+        Action::ReadAll(_) => event(Some(INLINE_MEMBERS_MAX), 0),
+        Action::Report(report) => event(Some(2), executor.evidence_len(report.conversation, report.cseq)),
+        // No other member gets an event.
+        Action::Clear(_) | Action::ReserveFile(_) | Action::MarkRead(_) | Action::ReleaseFile(_) | Action::Hide(_) => {
+            event(Some(2), 0)
+        }
+        _ => event(mailboxes(), len()),
+    }
+}
+
+/// How many mailboxes get a user's event. `None` in a large group.
+fn mailboxes(leader: &Leader, user: &UserId, id: ConversationId) -> Option<usize> {
+    if id.kind() == ConversationKind::Direct {
+        return Some(2);
+    }
+    let known = leader.replica.query(|state| state.mailboxes_for(user, id)).flatten();
+    Some(known.unwrap_or(1)).filter(|mailboxes| *mailboxes > 0)
 }
 
 /// The cost of an event with a body of `len` bytes, in its conversation and in the mailboxes.

@@ -1,4 +1,4 @@
-//! Step 4 for commands that only read. They wait until a quorum has confirmed that this replica leads.
+//! Answers the commands that only read. They wait until a quorum has confirmed that this replica leads.
 
 use cell_core::Rejection;
 use cell_core::view::{History, HistoryPage};
@@ -17,27 +17,60 @@ use cell_raft::Unavailable;
 use cell_raft::runtime::spawn;
 use cell_types::{DeviceId, Timestamp, Useq, UserId};
 
-use super::propose::misrouted;
-use super::{Caller, HISTORY_BYTES_MAX, PAGE_BYTES_MAX, Respond};
+use crate::chat::home::caller::{Caller, HISTORY_BYTES_MAX, PAGE_BYTES_MAX, Respond};
 use crate::chat::home::convert;
+use crate::chat::home::files::{Attachments, FindFile};
+use crate::chat::home::leader::Leader;
+use crate::chat::home::profiles::profiles;
 use crate::chat::home::refusal::{banned, rejected, revoked, unavailable};
 use crate::chat::home::reply_sink::wait_for_capacity;
-use crate::chat::home::search::SearchRequest;
-use crate::chat::home::service::Home;
+use crate::chat::home::rooms::Rooms;
+use crate::chat::home::scheduler::Scheduler;
+use crate::chat::home::search::{SearchRequest, Searcher};
 
 /// The outer error means that this replica is broken.
 type Queried = Result<Result<Answer, Failure>, cell_core::Error>;
-type Query = Box<dyn FnMut(&State) -> Queried + Send>;
+type Read = Box<dyn FnMut(&State) -> Queried + Send>;
 
-impl Home {
-    pub(super) fn query(self: &Arc<Self>, caller: Caller, command: Command, respond: Respond) {
+pub(super) enum Query {
+    Member(Command),
+    Viewer(Command),
+    /// Whether a token of this device and time is still valid.
+    Admission(DeviceId, Timestamp),
+}
+
+pub(in crate::chat::home) struct Queries {
+    pub(in crate::chat::home) leader: Arc<Leader>,
+    pub(in crate::chat::home) scheduler: Arc<Scheduler>,
+    pub(in crate::chat::home) rooms: Arc<Rooms>,
+    pub(in crate::chat::home) searcher: Arc<Searcher>,
+    pub(in crate::chat::home) attachments: Arc<Attachments>,
+}
+
+impl Queries {
+    pub(super) fn answer(self: &Arc<Self>, caller: Caller, query: Query, respond: Respond) {
+        match query {
+            Query::Member(command) => self.query(caller, command, respond),
+            Query::Viewer(command) => self.query_as_viewer(caller, command, respond),
+            Query::Admission(device, issued_at) => self.check_admission(caller, device, issued_at, respond),
+        }
+    }
+
+    fn download(self: &Arc<Self>, caller: Caller, key: FileKey, find: FindFile, respond: Respond) {
+        match self.attachments.download(caller.user.clone(), key, find) {
+            Ok(query) => self.read(caller, respond, Box::new(query)),
+            Err(refusal) => respond(Err(refusal)),
+        }
+    }
+
+    fn query(self: &Arc<Self>, caller: Caller, command: Command, respond: Respond) {
         match command {
             Command::Profiles { users } => self.read_profiles(caller, users, respond),
             Command::Search { conversation, filter, cursor, limit } => {
-                self.search(caller, SearchRequest { conversation, filter, cursor, limit }, respond)
+                self.searcher.search(caller, SearchRequest { conversation, filter, cursor, limit }, respond)
             }
             Command::Download { conversation: Ok(conversation), file } => {
-                self.link_for_client(caller, FileKey { conversation, file }, State::visible_file, respond)
+                self.download(caller, FileKey { conversation, file }, State::visible_file, respond)
             }
             Command::View { conversation: Ok(conversation), .. } => {
                 let (user, viewers) = (caller.user.clone(), self.rooms.viewers(conversation) + 1);
@@ -62,10 +95,10 @@ impl Home {
     }
 
     /// The state decides again whether the user may view the room.
-    pub(super) fn query_as_viewer(self: &Arc<Self>, caller: Caller, command: Command, respond: Respond) {
+    fn query_as_viewer(self: &Arc<Self>, caller: Caller, command: Command, respond: Respond) {
         match command {
             Command::Download { conversation: Ok(conversation), file } => {
-                self.link_for_client(caller, FileKey { conversation, file }, State::viewed_file, respond)
+                self.download(caller, FileKey { conversation, file }, State::viewed_file, respond)
             }
             Command::History { conversation: Ok(id), page, limit } => {
                 let query = history(State::viewed_history, caller.user.clone(), id, page, limit);
@@ -76,7 +109,7 @@ impl Home {
     }
 
     /// The commands that need only this cell's state.
-    fn query_of(&self, user: UserId, command: Command) -> Result<Query, Failure> {
+    fn query_of(&self, user: UserId, command: Command) -> Result<Read, Failure> {
         Ok(match command {
             Command::History { conversation, page, limit } => history(State::history, user, conversation?, page, limit),
             Command::Conversations { cursor, limit, filter } => {
@@ -125,14 +158,8 @@ impl Home {
         })
     }
 
-    pub(super) fn check_admission(
-        self: &Arc<Self>,
-        caller: Caller,
-        device: DeviceId,
-        issued_at: Timestamp,
-        respond: Respond,
-    ) {
-        let (user, now) = (caller.user.clone(), self.replica.time());
+    fn check_admission(self: &Arc<Self>, caller: Caller, device: DeviceId, issued_at: Timestamp, respond: Respond) {
+        let (user, now) = (caller.user.clone(), self.leader.replica.time());
         let query = move |state: &State| {
             Ok(match state.admission(&user, &device, issued_at, now)? {
                 Ok(Admission::Admitted) => Ok(Answer::Done),
@@ -144,30 +171,35 @@ impl Home {
         self.read(caller, respond, Box::new(query));
     }
 
-    pub(in crate::chat::home) fn read(self: &Arc<Self>, caller: Caller, respond: Respond, query: Query) {
-        let home = self.clone();
+    fn read(self: &Arc<Self>, caller: Caller, respond: Respond, query: Read) {
+        let leader = self.leader.clone();
         spawn(async move {
-            if let Err(error) = home.confirm().await {
+            if let Err(error) = leader.confirm().await {
                 return respond(Err(unavailable(&error)));
             }
             // Reads are confirmed in batches, and a few dozen full pages are more than a link holds.
             if !wait_for_capacity(&*caller.sink).await {
                 return respond(Err(unavailable(&Unavailable::Overloaded)));
             }
-            respond(home.cold.query(query).await.unwrap_or_else(|error| Err(error.into())));
+            respond(leader.cold.query(query).await.unwrap_or_else(|error| Err(error.into())));
         });
     }
 
     fn read_profiles(self: &Arc<Self>, caller: Caller, users: Vec<UserId>, respond: Respond) {
-        let home = self.clone();
+        let leader = self.leader.clone();
         spawn(async move {
-            let profiles = home.with_keepalive(&caller, home.profiles(&users)).await;
+            let profiles = caller.with_keepalive(&leader, profiles(&leader.router, &users)).await;
             respond(profiles.map(convert::profiles).map_err(|failure| Failure {
                 retry_ms: failure.retry_ms,
                 ..Failure::new(ErrorCode::Unavailable, failure.message)
             }));
         });
     }
+}
+
+/// Gateways never send these.
+pub(super) fn misrouted(command: &Command) -> Failure {
+    Failure::new(ErrorCode::BadRequest, format!("a home cell cannot execute `{}` this way", command.operation().name()))
 }
 
 type ReadHistory = fn(
@@ -179,13 +211,7 @@ type ReadHistory = fn(
     usize,
 ) -> Result<Result<History, Rejection>, cell_core::Error>;
 
-fn history(
-    read: ReadHistory,
-    user: UserId,
-    id: ConversationId,
-    page: cell_protocol::Page,
-    limit: Option<u64>,
-) -> Query {
+fn history(read: ReadHistory, user: UserId, id: ConversationId, page: cell_protocol::Page, limit: Option<u64>) -> Read {
     let (page, limit) =
         (convert::history_page(page), page_len(limit, HISTORY_LIMIT_DEFAULT, HISTORY_LIMIT_MAX) as usize);
     Box::new(move |state| {

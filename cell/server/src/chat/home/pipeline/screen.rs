@@ -1,4 +1,4 @@
-//! Step 2: enforces permissions and the before-send hook at the conversation's leader.
+//! Enforces permissions and the before-send hook at the conversation's leader.
 //!
 //! 1. The command is *screened* against the state. A repeat needs no call, and neither does a command that would fail anyway.
 //! 2. The hook is called. Calls run concurrently (`call`).
@@ -13,32 +13,27 @@ mod call;
 mod lanes;
 mod verdicts;
 
-use crate::chat::home::files::Upload;
-use cell_core::record::{Amend, AmendKind, Identified, Requester, ReserveFile, Write};
-use cell_core::stored::Labels;
-use cell_types::backend::HookType;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cell_core::Rejection;
 use cell_core::cold::faulted;
-use cell_core::record::{Screened, Screening, Verdict};
-use cell_gateway::home::HomeCommand;
+use cell_core::record::{Action, Change, Verdict};
+use cell_core::stored::Labels;
+use cell_core::{Rejection, Screening};
 use cell_gateway::session::limits::COMMAND_TIMEOUT_MS;
-use cell_protocol::{Command, ErrorCode, Failure, Target};
-use cell_types::backend::{OnFailure, Permissions};
+use cell_protocol::{ErrorCode, Failure};
+use cell_types::backend::{HookType, OnFailure, Permissions};
 use cell_types::planted::{Planted, is_planted};
-use cell_types::{ConversationId, MemberChange, UserId};
+use cell_types::{ConversationId, UserId};
 use tokio::sync::{Semaphore, oneshot};
 use tokio::time::{Instant, timeout};
 
-use self::call::{Action, Call};
+use self::call::{Call, Decision, Ruling};
 use self::lanes::{Lanes, Ticket};
 use self::verdicts::Verdicts;
-use super::propose::{Change, change};
-use super::{Job, STOPPED};
-use crate::chat::home::refusal::{OVERLOADED_RETRY_MS, rejected, too_fast, unavailable};
-use crate::chat::home::service::Home;
+use crate::chat::home::caller::{Caller, Respond};
+use crate::chat::home::leader::Leader;
+use crate::chat::home::refusal::{OVERLOADED_RETRY_MS, electing, rejected, stopped, too_fast, unavailable};
 use crate::common::application::Hook;
 use crate::common::log_limit::LogLimiter;
 use crate::common::meters::HookOutcome;
@@ -52,10 +47,8 @@ const WAIT_MAX: Duration = Duration::from_millis(COMMAND_TIMEOUT_MS);
 /// Long enough not to add to the load of a backend that is failing.
 const FAILURE_RETRY_MS: u64 = 1_000;
 
-const NOT_LEADING: &str = "the cell is electing a leader";
-
-/// The state of this module in one process.
-pub(in crate::chat::home) struct Moderation {
+pub(in crate::chat::home) struct Screen {
+    leader: Arc<Leader>,
     waiting: Arc<Semaphore>,
     shares: crate::common::shares::Shares,
     lanes: Lanes,
@@ -63,126 +56,106 @@ pub(in crate::chat::home) struct Moderation {
     failures: LogLimiter,
 }
 
-impl Default for Moderation {
-    fn default() -> Self {
-        let waiting = Arc::new(Semaphore::new(WAITING_MAX));
-        Self {
-            waiting,
-            shares: crate::common::shares::Shares::default(),
-            lanes: Lanes::default(),
-            verdicts: Verdicts::default(),
-            failures: LogLimiter::default(),
-        }
-    }
+/// How a held change may be submitted.
+enum Cleared {
+    Unchecked,
+    Repeat,
+    By(call::Id, Ruling),
 }
 
-/// A command that may be submitted.
-struct Cleared {
-    verdict: Verdict,
-    /// The call that returned the verdict.
-    call: Option<call::Id>,
-}
-
-impl Cleared {
-    const UNCHECKED: Self = Self { verdict: Verdict::Allow, call: None };
-    const REPEAT: Self = Self { verdict: Verdict::Refuse, call: None };
-}
-
-/// The outcome of this step.
-pub(super) enum Gate {
-    Open(Verdict),
-    Held(Box<Held>),
-}
-
-/// A command that waits for the hook, or behind one that does.
+/// A change that waits for the hook, or behind one that does.
 pub(super) struct Held {
     ticket: Ticket,
-    /// Absent if the command only keeps its place in the lane.
-    check: Option<(Screened, Screening)>,
+    /// Absent if the change only keeps its place in the lane.
+    check: Option<(HookType, Screening)>,
     term: Option<u64>,
-    /// Counts the command as waiting until it is dropped.
+    /// Counts the change as waiting until it is dropped.
     waiting: Box<dyn Send>,
 }
 
-impl Home {
-    pub(super) fn screen(&self, job: &Job) -> Result<Gate, Failure> {
-        let (permissions, has_hook) = (self.application.permissions, self.application.hook.is_some());
+impl Screen {
+    pub(in crate::chat::home) fn new(leader: Arc<Leader>) -> Arc<Self> {
+        let (shares, lanes, verdicts, failures) = Default::default();
+        Arc::new(Self { leader, waiting: Arc::new(Semaphore::new(WAITING_MAX)), shares, lanes, verdicts, failures })
+    }
+
+    /// `None` if the change may be submitted now. Otherwise it goes to [`Self::release`].
+    pub(super) fn check(&self, user: &UserId, change: &mut Change) -> Result<Option<Held>, Failure> {
+        let (permissions, has_hook) = (self.leader.application.permissions, self.leader.application.hook.is_some());
         if !has_hook && permissions == Permissions::default() {
-            return Ok(Gate::Open(Verdict::Allow));
+            return Ok(None);
         }
-        let (user, command) = (&job.caller.user, &job.command);
-        let screened =
-            screened(job).filter(|it| self.hook_for(it.hook_type()).is_some() || forbids(permissions, it).is_some());
-        let names_user = matches!(command, HomeCommand::Client(Command::Send { to: Target::User(_), .. }));
-        if (screened.is_some() || (names_user && !permissions.start_direct)) && !self.is_leader() {
-            return Err(Failure::misrouted(NOT_LEADING));
+        let Some(id) = change.conversation() else { return Ok(None) };
+        let kind = change.action.hook_type();
+        let kind = kind.filter(|kind| self.hook_for(*kind).is_some() || forbids(permissions, *kind).is_some());
+        if (kind.is_some() || change.must_exist) && !self.leader.is_leader() {
+            return Err(electing());
         }
-        let Some(screened) = screened else {
-            return match command.decided_by(user).filter(|_| !command.is_query()) {
-                Some(id) if self.moderation.lanes.is_busy(id, user) => self.hold(user, id, None),
-                _ => Ok(Gate::Open(Verdict::Allow)),
-            };
-        };
-        let id = screened.conversation();
-        // An edit that changes nothing counts as a repeat, and may change something after the commands before it.
-        let may_overtake = || !matches!(screened, Screened::Edit(_)) || !self.moderation.lanes.is_busy(id, user);
-        let screening = self.replica.query(|state| faulted(state.screen(&screened, permissions.start_direct)));
-        match screening.ok_or_else(|| Failure::misrouted(STOPPED))? {
-            Ok(Screening::Repeat) if may_overtake() => Ok(Gate::Open(Verdict::Refuse)),
+        let is_busy = || self.lanes.is_busy(id, user);
+        let Some(kind) = kind else { return is_busy().then(|| self.hold(user, id, None)).transpose() };
+        match self.leader.replica.query(|state| faulted(state.screen(change))).ok_or_else(stopped)? {
+            // An edit that changes nothing counts as a repeat, and may change something after the commands before it.
+            Ok(Screening::Repeat) if kind != HookType::Edit || !is_busy() => {
+                change.verdict = Verdict::Refuse;
+                Ok(None)
+            }
             // It concerns a sealed message. A held repeat is screened again, and that fetches the message.
-            screening => self.hold(user, id, Some((screened, screening.unwrap_or(Screening::Repeat)))),
+            screening => self.hold(user, id, Some((kind, screening.unwrap_or(Screening::Repeat)))).map(Some),
         }
     }
 
-    /// Puts a command into its lane.
-    fn hold(
-        &self,
-        user: &UserId,
-        conversation: ConversationId,
-        check: Option<(Screened, Screening)>,
-    ) -> Result<Gate, Failure> {
-        let Moderation { waiting, shares, lanes, .. } = &self.moderation;
-        let share = shares.take(user.placement(), 1, waiting.available_permits() as u64);
-        let Some(permit) = share.zip(waiting.clone().try_acquire_owned().ok()) else {
-            self.meters.hook_overflowed();
+    /// Puts a change into its lane.
+    fn hold(&self, user: &UserId, id: ConversationId, check: Option<(HookType, Screening)>) -> Result<Held, Failure> {
+        let share = self.shares.take(user.placement(), 1, self.waiting.available_permits() as u64);
+        let Some(permit) = share.zip(self.waiting.clone().try_acquire_owned().ok()) else {
+            self.leader.meters.hook_overflowed();
             return Err(too_fast(
                 OVERLOADED_RETRY_MS,
                 "too many commands are waiting for the before-send hook; retry later",
             ));
         };
-        let (waiting, term) =
-            (Box::new((permit, self.meters.start_hook_wait())), self.replica.status().borrow().term_led());
-        Ok(Gate::Held(Box::new(Held { ticket: lanes.enter(conversation, user), check, term, waiting })))
+        let (waiting, term) = (
+            Box::new((permit, self.leader.meters.start_hook_wait())),
+            self.leader.replica.status().borrow().term_led(),
+        );
+        Ok(Held { ticket: self.lanes.enter(id, user), check, term, waiting })
     }
 
-    /// Continues the pipeline for a held command.
-    pub(super) async fn schedule_when_cleared(
-        self: Arc<Self>,
-        job: Job,
+    /// Passes a held change to the `next` step once it is cleared, or answers it. Returns when its lane may move on.
+    pub(super) async fn release(
+        &self,
         Held { mut ticket, check, term, waiting }: Held,
+        caller: &Caller,
+        change: Change,
+        respond: Respond,
+        next: impl FnOnce(Change, Respond),
     ) {
-        let cleared = self.with_keepalive(&job.caller, timeout(WAIT_MAX, self.clear(&mut ticket, check))).await;
+        let cleared =
+            caller.with_keepalive(&self.leader, timeout(WAIT_MAX, self.clear(&mut ticket, &change, check))).await;
         drop(waiting);
-        match cleared {
+        respond(match cleared {
             // Another leader may have refused a repeat of it since.
-            _ if self.replica.status().borrow().term_led() != term => {
-                (job.respond)(Err(Failure::misrouted(NOT_LEADING)))
-            }
-            Ok(Ok(cleared)) => self.schedule_cleared(job, cleared, &mut ticket).await,
-            Ok(Err(refusal)) => (job.respond)(Err(refusal)),
-            Err(_) => (job.respond)(Err(temporary("the command timed out behind earlier ones; retry later"))),
-        }
+            _ if self.leader.replica.status().borrow().term_led() != term => Err(electing()),
+            Ok(Ok(cleared)) => self.submit(change, cleared, &mut ticket, next).await,
+            Ok(Err(refusal)) => Err(refusal),
+            Err(_) => Err(temporary("the command timed out behind earlier ones; retry later")),
+        });
         ticket.earlier_answered().await;
     }
 
-    /// Returns when the command is next in its lane.
-    async fn clear(&self, ticket: &mut Ticket, check: Option<(Screened, Screening)>) -> Result<Cleared, Failure> {
-        let Some((command, screening)) = check else {
+    /// Returns when the change is next in its lane.
+    async fn clear(
+        &self,
+        ticket: &mut Ticket,
+        change: &Change,
+        check: Option<(HookType, Screening)>,
+    ) -> Result<Cleared, Failure> {
+        let Some((kind, screening)) = check else {
             ticket.turn().await;
-            return Ok(Cleared::UNCHECKED);
+            return Ok(Cleared::Unchecked);
         };
         let refusal = match screening {
-            Screening::Permitted { users } => match self.evaluate(&command, users.as_deref()).await {
+            Screening::Permitted { users } => match self.evaluate(kind, change, users.as_deref()).await {
                 Ok(cleared) => {
                     ticket.turn().await;
                     return Ok(cleared);
@@ -192,37 +165,36 @@ impl Home {
             Screening::Repeat | Screening::Refused(_) => None,
         };
         ticket.earlier_answered().await;
-        self.confirm().await.map_err(|error| unavailable(&error))?;
-        let may_start_direct = self.application.permissions.start_direct;
-        match (self.cold.query(|state| state.screen(&command, may_start_direct)).await?, refusal) {
-            (Screening::Repeat, _) => Ok(Cleared::REPEAT),
+        self.leader.confirm().await.map_err(|error| unavailable(&error))?;
+        match (self.leader.cold.query(|state| state.screen(change)).await?, refusal) {
+            (Screening::Repeat, _) => Ok(Cleared::Repeat),
             (Screening::Refused(rejection), _) => Err(rejected(rejection)),
             (Screening::Permitted { .. }, Some(refusal)) => Err(refusal),
-            (Screening::Permitted { users }, None) => self.evaluate(&command, users.as_deref()).await,
+            (Screening::Permitted { users }, None) => self.evaluate(kind, change, users.as_deref()).await,
         }
     }
 
-    /// The verdict of the permissions and the hook on a command that the state permits.
-    async fn evaluate(&self, command: &Screened, users: Option<&[UserId]>) -> Result<Cleared, Failure> {
-        if let Some(why) = forbids(self.application.permissions, command) {
+    /// The ruling of the permissions and the hook on a change that the state permits.
+    async fn evaluate(&self, kind: HookType, change: &Change, users: Option<&[UserId]>) -> Result<Cleared, Failure> {
+        if let Some(why) = forbids(self.leader.application.permissions, kind) {
             return Err(rejected(Rejection::Denied(why)));
         }
-        let Some(hook) = self.hook_for(command.hook_type()) else { return Ok(Cleared::UNCHECKED) };
-        let call = Call::new(command, users, &self.labels(command.conversation())?);
-        let verdict = match self.moderation.verdicts.get(call.id) {
-            Some(verdict) => verdict,
+        let Some((hook, id)) = self.hook_for(kind).zip(change.conversation()) else { return Ok(Cleared::Unchecked) };
+        let call = Call::new(kind, change, users, &self.labels(id)?);
+        let ruling = match self.verdicts.get(call.id) {
+            Some(ruling) => ruling,
             None => self.call_hook(hook, &call).await?,
         };
-        Ok(Cleared { verdict, call: Some(call.id) })
+        Ok(Cleared::By(call.id, ruling))
     }
 
     /// The hook, if it gets this kind of command.
     pub(in crate::chat::home) fn hook_for(&self, kind: HookType) -> Option<&Hook> {
-        self.application.hook.as_ref().filter(|hook| hook.types.contains(&kind))
+        self.leader.application.hook.as_ref().filter(|hook| hook.types.contains(&kind))
     }
 
     fn labels(&self, id: ConversationId) -> Result<Labels, Failure> {
-        self.replica.query(|state| state.labels(id)).ok_or_else(|| Failure::misrouted(STOPPED))
+        self.leader.replica.query(|state| state.labels(id)).ok_or_else(stopped)
     }
 
     /// A signal for which there is no room among the waiting commands is dropped.
@@ -233,84 +205,73 @@ impl Home {
         data: &cell_types::Body,
     ) -> bool {
         let Some(hook) = self.hook_for(HookType::Signal) else { return true };
-        let Moderation { waiting, shares, .. } = &self.moderation;
+        let Self { waiting, shares, .. } = self;
         let room = shares.take(from.placement(), 1, waiting.available_permits() as u64).zip(waiting.try_acquire().ok());
         let (Some(_room), Ok(labels)) = (room, self.labels(id)) else { return false };
-        self.call_hook(hook, &Call::of_signal(from, id, data, &labels, self.replica.time())).await.is_ok()
+        self.call_hook(hook, &Call::of_signal(from, id, data, &labels, self.leader.replica.time())).await.is_ok()
     }
 
-    async fn call_hook(&self, hook: &Hook, call: &Call) -> Result<Verdict, Failure> {
+    async fn call_hook(&self, hook: &Hook, call: &Call) -> Result<Ruling, Failure> {
         let began = Instant::now();
         let (outcome, verdict) = match call.post(hook).await {
-            Ok(Action::Allow) => (HookOutcome::Allow, Ok(Verdict::Allow)),
-            Ok(Action::Replace(body)) => (HookOutcome::Replace, Ok(Verdict::Replace(body))),
-            Ok(Action::Push(body, push)) => {
-                (if body.is_some() { HookOutcome::Replace } else { HookOutcome::Allow }, Ok(Verdict::Push(body, push)))
+            Ok(Decision::Allow(ruling)) => {
+                (if ruling.replacement.is_some() { HookOutcome::Replace } else { HookOutcome::Allow }, Ok(ruling))
             }
-            Ok(Action::Reject(_)) if is_planted(Planted::RejectedMessageStored) => {
-                (HookOutcome::Reject, Ok(Verdict::Allow))
+            Ok(Decision::Reject(_)) if is_planted(Planted::RejectedMessageStored) => {
+                (HookOutcome::Reject, Ok(Ruling::default()))
             }
-            Ok(Action::Reject(reason)) => (HookOutcome::Reject, Err(Failure::new(ErrorCode::Rejected, reason))),
+            Ok(Decision::Reject(reason)) => (HookOutcome::Reject, Err(Failure::new(ErrorCode::Rejected, reason))),
             Err(error) => {
-                if let Some(left_out) = self.moderation.failures.admit() {
+                if let Some(left_out) = self.failures.admit() {
                     tracing::warn!(%error, on_failure = ?hook.on_failure, left_out, "the before-send hook failed");
                 }
                 let verdict = match hook.on_failure {
-                    OnFailure::Allow => Ok(Verdict::Allow),
+                    OnFailure::Allow => Ok(Ruling::default()),
                     OnFailure::Deny => Err(temporary("the application's before-send hook failed; retry later")),
                 };
                 (HookOutcome::Failure, verdict)
             }
         };
-        self.meters.hook_called(outcome, began.elapsed());
+        self.leader.meters.hook_called(outcome, began.elapsed());
         verdict
     }
 
-    /// Returns when the command is answered.
-    async fn schedule_cleared(self: &Arc<Self>, mut job: Job, Cleared { verdict, call }: Cleared, ticket: &mut Ticket) {
-        let is_send = job.command.sent_mid().is_some();
-        let (sender, answered) = oneshot::channel();
-        let respond = std::mem::replace(&mut job.respond, Box::new(move |result| drop(sender.send(result))));
-        self.schedule(job, verdict.clone());
+    async fn submit(
+        &self,
+        mut change: Change,
+        cleared: Cleared,
+        ticket: &mut Ticket,
+        next: impl FnOnce(Change, Respond),
+    ) -> Result<cell_protocol::Answer, Failure> {
+        match &cleared {
+            Cleared::Unchecked => {}
+            Cleared::Repeat => change.verdict = Verdict::Refuse,
+            Cleared::By(_, Ruling { replacement, push }) => {
+                change.verdict = replacement.clone().map_or(Verdict::Allow, Verdict::Replace);
+                if let Action::Send(send) = &mut change.action {
+                    send.push = push.clone();
+                }
+            }
+        }
+        let (is_send, (sender, answered)) = (matches!(change.action, Action::Send(_)), oneshot::channel());
+        next(change, Box::new(move |result| drop(sender.send(result))));
         // A send enters the log in the scheduler's order. Other commands may take several steps.
         if is_send {
             ticket.pass();
         }
-        let result = answered.await.unwrap_or_else(|_| Err(Failure::misrouted(STOPPED)));
-        if let (Some(call), Err(Failure { code: ErrorCode::OutOfOrder, .. })) = (call, &result) {
-            self.moderation.verdicts.insert(call, verdict);
+        let result = answered.await.unwrap_or_else(|_| Err(stopped()));
+        if let (Cleared::By(call, ruling), Err(Failure { code: ErrorCode::OutOfOrder, .. })) = (cleared, &result) {
+            self.verdicts.insert(call, ruling);
         }
-        respond(result);
-    }
-}
-
-/// `None` for a command that the hook does not see.
-fn screened(job: &Job) -> Option<Screened> {
-    match change(&job.caller, job.command.client()?.clone()).ok()? {
-        Change::Post(post) => Some(post.screened()),
-        Change::Edit(edit) => Some(Screened::Edit(edit)),
-        Change::MakeGroup(make) => Some(Screened::MakeGroup(make, Vec::new())),
-        Change::Members(add) if add.change == MemberChange::Add => Some(Screened::Add(add, Vec::new())),
-        Change::Identified(Identified {
-            mid,
-            write: Write::React(react @ Amend { change: AmendKind::React { on: true, .. }, .. }),
-        }) => Some(Screened::React(mid, react)),
-        Change::Identified(Identified { mid, write: Write::Join(join) }) => Some(Screened::Join(mid, join)),
-        Change::Plain(cell_core::Command::Rename(rename)) => Some(Screened::Rename(rename)),
-        Change::Upload(Upload { request, to, name, size }) => {
-            // Screening applies the permission to start a direct conversation itself.
-            let (uploader, by) = (job.caller.user.clone(), Requester::Client { may_start_direct: true });
-            Some(Screened::Upload(ReserveFile { uploader, to, request, name, size, by }))
-        }
-        Change::Members(_) | Change::Report(..) | Change::Plain(_) | Change::Identified(_) => None,
+        result
     }
 }
 
 /// The state machine checks `start_direct`, because that depends on what is stored.
-fn forbids(permissions: Permissions, command: &Screened) -> Option<&'static str> {
-    match command {
-        Screened::MakeGroup(..) if !permissions.create_groups => Some("only the application can create groups"),
-        Screened::Add(..) if !permissions.add_members => Some("only the application can add members"),
+const fn forbids(permissions: Permissions, kind: HookType) -> Option<&'static str> {
+    match kind {
+        HookType::Mk if !permissions.create_groups => Some("only the application can create groups"),
+        HookType::Add if !permissions.add_members => Some("only the application can add members"),
         _ => None,
     }
 }

@@ -14,11 +14,9 @@ use cell_raft::runtime::run_blocking;
 use cell_types::{ConversationId, Cseq, Level, UserId};
 use tokio::time::Instant;
 
-use crate::chat::home::backend::refusal;
-use crate::chat::home::pipeline::STOPPED;
-use crate::chat::home::pipeline::cost::READ;
-use crate::chat::home::refusal::unavailable;
-use crate::chat::home::service::Home;
+use super::Searcher;
+use crate::chat::home::refusal::{refusal, stopped, unavailable};
+use crate::chat::home::scheduler::READ;
 use crate::durability::cold;
 
 /// The work limit of one request, in short messages: some tens of milliseconds.
@@ -36,9 +34,9 @@ pub(super) struct Query {
     pub(super) work: u32,
 }
 
-impl Home {
+impl Searcher {
     /// Executes another leader's request.
-    pub(in crate::chat::home) async fn search_step(&self, id: ConversationId, step: SearchStep) -> Outcome {
+    pub(crate) async fn search_step(&self, id: ConversationId, step: SearchStep) -> Outcome {
         match step {
             SearchStep::Messages { user, filter, newest, count, bytes, work } => {
                 let (room, work) = (PageLimits { count, bytes }, work.min(WORK_MAX));
@@ -83,16 +81,16 @@ impl Home {
             let Some(need) = need else { break };
             // The next scan needs at most the postings and the frames of the last two fetches.
             fetched.truncate(1);
-            let (loaded, error) = self.cold.fetch_or_mark(deadline, need).await;
+            let (loaded, error) = self.leader.cold.fetch_or_mark(deadline, need).await;
             fetched.push_front(loaded);
             failure = error.or(failure);
         }
-        if matches.is_incomplete && self.replica.level() < Level::UNREADABLE_HISTORY {
+        if matches.is_incomplete && self.leader.replica.level() < Level::UNREADABLE_HISTORY {
             return Err(failure.unwrap_or(cold::Error::Timeout).into());
         }
         turn.end(matches.bytes as usize);
-        let replies = self.replica.query(|state| state.reply_counts(id, &matches.messages));
-        Ok((matches, replies.ok_or_else(|| Failure::misrouted(STOPPED))?))
+        let replies = self.leader.replica.query(|state| state.reply_counts(id, &matches.messages));
+        Ok((matches, replies.ok_or_else(stopped)?))
     }
 
     async fn scan<T: Send + 'static>(
@@ -100,10 +98,10 @@ impl Home {
         open: impl Fn(&State) -> Result<Result<Scan, cell_core::Rejection>, Error>,
         work: impl Fn(Scan) -> Result<T, Error> + Send + Sync + 'static,
     ) -> Result<T, Failure> {
-        self.confirm().await.map_err(|error| unavailable(&error))?;
+        self.leader.confirm().await.map_err(|error| unavailable(&error))?;
         let permit = self.scheduler.scan_permit().await;
-        let (stopped, work) = (|| Failure::misrouted(STOPPED), Arc::new(work));
-        let scan = self.replica.query(&open).ok_or_else(stopped)?.map_err(refusal)?;
+        let work = Arc::new(work);
+        let scan = self.leader.replica.query(&open).ok_or_else(stopped)?.map_err(refusal)?;
         let shared = work.clone();
         // The thread keeps the permit, because it continues if the caller is cancelled.
         let (outcome, _permit) = run_blocking(move || (shared(scan), permit)).await;
@@ -114,7 +112,7 @@ impl Home {
                 Ok(scan) => work(scan).map(Ok),
                 Err(rejection) => Ok(Err(rejection)),
             };
-            self.replica.query(again).ok_or_else(stopped)?.map_err(refusal)
+            self.leader.replica.query(again).ok_or_else(stopped)?.map_err(refusal)
         })
     }
 }

@@ -10,7 +10,7 @@ fn a_copy_mismatch_is_counted_even_if_its_source_gets_no_response() {
         let (home, source): (_, CellName) = (&process.home, "c1".parse().unwrap());
         let (attempt, range, epoch, term) = (Attempt::new(1), KeyRange::ALL, Epoch::new(1), 1);
         let offer = OfferRange { source: source.clone(), attempt, range, epoch, term };
-        let (digest, log_time) = (RangeDigest { rows: 1, sum: 7 }, home.replica.time());
+        let (digest, log_time) = (RangeDigest { rows: 1, sum: 7 }, home.leader.replica.time());
         let install = InstallRange { source, attempt, range, epoch, term, digest, log_time, load: 0 };
         let call = Call { commands: vec![Command::OfferRange(offer), Command::InstallRange(install)], is_urgent: true };
 
@@ -19,8 +19,8 @@ fn a_copy_mismatch_is_counted_even_if_its_source_gets_no_response() {
         drop(answers);
         let admission = CopyAdmission { log_bytes_max: u64::MAX };
         let (from, connection) = ("c1-0".parse().unwrap(), Connection { outgoing, incoming });
-        calls::serve(home.replica.clone(), Arc::default(), admission, home.clone(), from, connection).await;
-        assert_eq!(home.meters.copy_mismatches(), 1);
+        calls::serve(home.leader.replica.clone(), Arc::default(), admission, home.clone(), from, connection).await;
+        assert_eq!(home.leader.meters.copy_mismatches(), 1);
     });
 }
 
@@ -39,10 +39,10 @@ fn a_range_from_a_cell_at_a_higher_level_is_refused() {
             drop(calling);
             let admission = CopyAdmission { log_bytes_max: u64::MAX };
             let (from, connection) = ("c1-0".parse().unwrap(), Connection { outgoing, incoming });
-            calls::serve(home.replica.clone(), Arc::default(), admission, home.clone(), from, connection).await;
+            calls::serve(home.leader.replica.clone(), Arc::default(), admission, home.clone(), from, connection).await;
             let answer = String::from_utf8_lossy(&answers.recv().await.unwrap()).into_owned();
             assert_eq!(answer.contains("needs_level"), !is_accepted, "{answer}");
-            assert_eq!(home.replica.read(|state| state.transfers().incoming.is_empty()), Some(!is_accepted));
+            assert_eq!(home.leader.replica.read(|state| state.transfers().incoming.is_empty()), Some(!is_accepted));
         }
     });
 }
@@ -53,7 +53,7 @@ fn more_sessions_than_may_wait_for_a_read_all_open_at_once() {
     let folder = tempfile::tempdir().unwrap();
     Process::run(folder.path(), async |process| {
         process.bootstrap().await;
-        process.home.replica.read_index().await.unwrap();
+        process.home.leader.replica.read_index().await.unwrap();
         (0..SESSIONS).for_each(|number| process.connect(SessionId(number), user(&format!("u{number}"))));
         for _ in 0..SESSIONS {
             let reply = process.replies.recv().await.unwrap();
@@ -68,7 +68,7 @@ fn a_write_with_a_token_from_before_an_erasure_is_refused() {
     let folder = tempfile::tempdir().unwrap();
     Process::run(folder.path(), async |process| {
         process.bootstrap().await;
-        let replica = process.home.replica.clone();
+        let replica = process.home.leader.replica.clone();
         let (now, level) = (replica.time(), cell_types::Level::NEWEST);
         replica.propose(Command::Activate(cell_core::record::Activate { level })).await.unwrap();
         let mut is_written = async |issued_at| {
@@ -84,7 +84,10 @@ fn a_write_with_a_token_from_before_an_erasure_is_refused() {
         };
         let old = now.minus(std::time::Duration::from_secs(1));
         assert!(is_written(old).await);
-        replica.propose(cell_core::record::ErasureCommand::Fence(user("alice"), now).into()).await.unwrap();
+        replica
+            .propose(Change::new(Actor::Administrator, cell_core::record::FenceUser::new(user("alice"), now)).into())
+            .await
+            .unwrap();
         assert!(!is_written(old).await && is_written(now).await);
     });
 }

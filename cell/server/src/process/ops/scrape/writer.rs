@@ -13,6 +13,8 @@ use prometheus_client::encoding::{DescriptorEncoder, EncodeLabelSet, EncodeMetri
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 
+use crate::common::workers::WorkerStatus;
+
 /// Helpers for each metric type, so that the lists of metrics contain only names and values.
 pub(super) struct MetricWriter<'a> {
     pub(super) encoder: DescriptorEncoder<'a>,
@@ -63,6 +65,16 @@ impl MetricWriter<'_> {
         let gauge = ConstGauge::new(value.as_secs_f64());
         let encoder = self.encoder.encode_descriptor(name, help, None, gauge.metric_type())?;
         gauge.encode(encoder)
+    }
+
+    pub(super) fn workers(&mut self, workers: &[WorkerStatus]) -> fmt::Result {
+        let each = |value: fn(&WorkerStatus) -> u64| workers.iter().map(move |it| ([("worker", it.name)], value(it)));
+        let help = "1 while this replica leads and runs the background task that `worker` names, else 0.";
+        self.gauges("worker_running", help, each(|it| it.is_running.into()))?;
+        let help =
+            "1 if the last three passes of a periodic background task have failed, else 0. The log has the error.";
+        self.gauges("worker_failing", help, each(|it| it.is_failing.into()))?;
+        self.counters("worker_failures", "Failed passes of a periodic background task.", each(|it| it.failures))
     }
 
     pub(super) fn compaction(&mut self, compaction: &Compaction) -> fmt::Result {

@@ -2,12 +2,12 @@
 
 use bytes::Bytes;
 use cell_api::model::raw;
-use cell_core::record::Amend;
-use cell_core::record::{AmendKind, Screened};
+use cell_core::record::{Action, AmendKind, Change};
 use cell_core::stored::Labels;
 use cell_protocol::check_push;
 use cell_protocol::limits::BODY_LEN_MAX;
 use cell_protocol::{InvalidJson, check_json};
+use cell_types::backend::HookType;
 use cell_types::{Body, ConversationId, ConversationKind, Cseq, FileId, MessageId, UserId};
 use cell_types::{PushChoice, Tag, Timestamp};
 use serde::{Deserialize, Deserializer, Serialize};
@@ -33,13 +33,17 @@ pub(super) struct Call {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Action {
-    Allow,
-    Replace(Body),
-    /// Allows or replaces, and chooses the notifications.
-    Push(Option<Body>, PushChoice),
+pub(super) enum Decision {
+    Allow(Ruling),
     /// With the text for the client.
     Reject(String),
+}
+
+/// What the hook changes in a command that it allows.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Ruling {
+    pub(super) replacement: Option<Body>,
+    pub(super) push: PushChoice,
 }
 
 /// Its text goes into the log, so it quotes nothing from the response.
@@ -122,8 +126,8 @@ fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<&'de Raw
 
 impl Call {
     /// `users` are the members of a direct conversation.
-    pub(super) fn new(command: &Screened, users: Option<&[UserId]>, labels: &Labels) -> Self {
-        Self::of(request(command, users), labels)
+    pub(super) fn new(kind: HookType, change: &Change, users: Option<&[UserId]>, labels: &Labels) -> Self {
+        Self::of(request(kind, change, users), labels)
     }
 
     pub(super) fn of_signal(from: &UserId, id: ConversationId, data: &Body, labels: &Labels, now: Timestamp) -> Self {
@@ -139,7 +143,7 @@ impl Call {
         Self { id, json: json.into(), has_body: request.body.is_some() }
     }
 
-    pub(super) async fn post(&self, hook: &Hook) -> Result<Action, Error> {
+    pub(super) async fn post(&self, hook: &Hook) -> Result<Decision, Error> {
         let post = PostRequest {
             id: format!("hook_{:032x}", self.id),
             content_type: "application/json",
@@ -151,7 +155,7 @@ impl Call {
         self.read(&reply.map_err(Error::Post)?)
     }
 
-    fn read(&self, reply: &PostResponse) -> Result<Action, Error> {
+    fn read(&self, reply: &PostResponse) -> Result<Decision, Error> {
         if reply.status != 200 {
             return Err(Error::Status(reply.status));
         }
@@ -159,63 +163,47 @@ impl Call {
         let is_object = reply.body.trim_ascii_start().starts_with(b"{");
         let response = serde_json::from_slice(&reply.body).ok().filter(|_| is_object);
         let Response { action, body, reason, push } = response.ok_or(Error::Malformed)?;
-        let action = match action.as_str() {
-            "allow" => Ok(Action::Allow),
-            "replace" if !self.has_body => Err(Error::NotReplaceable),
-            "replace" => check_json(body.ok_or(Error::NoBody)?, BODY_LEN_MAX).map(Action::Replace).map_err(Error::Body),
+        let replacement = match action.as_str() {
+            "allow" => None,
+            "replace" if !self.has_body => return Err(Error::NotReplaceable),
+            "replace" => Some(check_json(body.ok_or(Error::NoBody)?, BODY_LEN_MAX).map_err(Error::Body)?),
             "reject" => {
-                Ok(Action::Reject(reason.as_deref().unwrap_or(REASON_DEFAULT).chars().take(REASON_CHARS_MAX).collect()))
+                let reason = reason.as_deref().unwrap_or(REASON_DEFAULT);
+                return Ok(Decision::Reject(reason.chars().take(REASON_CHARS_MAX).collect()));
             }
-            _ => Err(Error::Malformed),
-        }?;
-        let push = || check_push(push).map_err(|failure| Error::Push(failure.message));
-        Ok(match action {
-            Action::Allow if push()? != PushChoice::Usual => Action::Push(None, push()?),
-            Action::Replace(body) if push()? != PushChoice::Usual => Action::Push(Some(body), push()?),
-            other => other,
-        })
+            _ => return Err(Error::Malformed),
+        };
+        let push = check_push(push).map_err(|failure| Error::Push(failure.message))?;
+        Ok(Decision::Allow(Ruling { replacement, push }))
     }
 }
 
-fn request<'a>(command: &'a Screened, users: Option<&'a [UserId]>) -> Request<'a> {
-    let id = command.conversation();
-    let message = Request { conv: Some(id), kind: Some(id.kind()), users, ..Request::default() };
-    match command {
-        Screened::Send(send) | Screened::SendFiles(send, _) => {
-            let files = if let Screened::SendFiles(_, files) = command { Some(&files[..]) } else { None };
-            let (from, mid, body) = (send.sender.as_str(), Some(send.mid), Some(raw(&send.body)));
-            Request { r#type: "send", from, mid, re: send.re, files, body, ..message }
+fn request<'a>(kind: HookType, change: &'a Change, users: Option<&'a [UserId]>) -> Request<'a> {
+    let (conv, from) = (change.conversation(), change.actor.user().map_or("", UserId::as_str));
+    let plain = Request { r#type: kind.name(), conv, from, mid: change.mid, ..Request::default() };
+    let described = |plain| Request { kind: conv.map(ConversationId::kind), users, ..plain };
+    match &change.action {
+        Action::Send(send) => {
+            let files = Some(&send.files[..]).filter(|files| !files.is_empty());
+            described(Request { mid: Some(send.mid), re: send.re, files, body: Some(raw(&send.body)), ..plain })
         }
-        Screened::Edit(edit) => {
-            let AmendKind::Edit { mid, body } = &edit.change else { unreachable!("only edits are screened") };
-            let (from, mid, body) = (edit.by.as_str(), Some(*mid), Some(raw(body)));
-            Request { r#type: "edit", from, mid, cseq: Some(edit.cseq), body, ..message }
+        Action::Amend(amend) => described(match (&amend.change, Some(amend.cseq)) {
+            (AmendKind::Edit { mid, body }, cseq) => Request { mid: Some(*mid), cseq, body: Some(raw(body)), ..plain },
+            (AmendKind::React { reaction, .. }, cseq) => Request { cseq, key: Some(reaction.as_str()), ..plain },
+            (AmendKind::Delete, cseq) => Request { cseq, ..plain },
+        }),
+        Action::Update(update) => described(Request { mid: Some(update.mid), name: update.name.as_deref(), ..plain }),
+        Action::ReserveFile(file) => described(Request {
+            mid: Some(file.request),
+            name: Some(file.name.as_str()),
+            size: Some(file.size),
+            ..plain
+        }),
+        Action::MakeGroup(make) => {
+            Request { conv: None, mid: Some(make.mid), name: Some(&make.name), users: Some(&make.users), ..plain }
         }
-        Screened::React(mid, Amend { by, cseq, change, .. }) => {
-            let key = if let AmendKind::React { reaction, .. } = change { Some(reaction.as_str()) } else { None };
-            Request { r#type: "react", from: by.as_str(), mid: *mid, cseq: Some(*cseq), key, ..message }
-        }
-        Screened::Rename(rename) => Request {
-            r#type: "rename",
-            from: rename.by.as_str(),
-            mid: Some(rename.mid),
-            name: Some(&rename.name),
-            ..message
-        },
-        Screened::Upload(file) => {
-            let (from, mid, name, size) =
-                (file.uploader.as_str(), Some(file.request), Some(file.name.as_str()), Some(file.size));
-            Request { r#type: "upload", from, mid, name, size, ..message }
-        }
-        Screened::Join(mid, join) => Request { r#type: "join", from: join.user.as_str(), mid: *mid, ..message },
-        Screened::MakeGroup(make, _) => {
-            let (from, mid, users) = (make.creator.as_str(), Some(make.mid), Some(&make.users[..]));
-            Request { r#type: "mk", from, mid, name: Some(&make.name), users, ..Request::default() }
-        }
-        Screened::Add(add, _) => {
-            let (from, users) = (add.by.as_str(), Some(&add.users[..]));
-            Request { r#type: "add", conv: Some(id), from, mid: add.mid, users, ..Request::default() }
-        }
+        Action::ChangeMembers(add) => Request { mid: add.mid, users: Some(&add.users), ..plain },
+        _ => described(plain),
     }
 }
 
@@ -223,14 +211,16 @@ fn request<'a>(command: &'a Screened, users: Option<&'a [UserId]>) -> Request<'a
 mod tests {
     use super::*;
 
-    fn read(has_body: bool, status: u16, response: &str) -> Result<Action, Error> {
+    fn read(has_body: bool, status: u16, response: &str) -> Result<Decision, Error> {
         let reply = PostResponse { status, retry_after: None, body: response.to_owned().into() };
         Call { id: 0, json: Bytes::new(), has_body }.read(&reply)
     }
 
     #[test]
     fn a_replacement_is_kept_as_written_except_for_line_breaks() {
-        let replaced = |json: &'static str| Ok(Action::Replace(Body::from_checked(json.into())));
+        let replaced = |json: &'static str| {
+            Ok(Decision::Allow(Ruling { replacement: Some(Body::from_checked(json.into())), ..Ruling::default() }))
+        };
         assert_eq!(read(true, 200, "{\"action\":\"replace\",\"body\":[1.0,\n 2]}"), replaced("[1.0, 2]"));
         assert_eq!(read(true, 200, r#"{"action":"replace","body":null}"#), replaced("null"));
     }
@@ -238,8 +228,8 @@ mod tests {
     #[test]
     fn a_reason_is_optional_and_cut_to_256_characters() {
         let long = format!(r#"{{"action":"reject","reason":"{}"}}"#, "ü".repeat(300));
-        assert_eq!(read(false, 200, &long), Ok(Action::Reject("ü".repeat(256))));
-        assert_eq!(read(true, 200, r#"{"action":"reject"}"#), Ok(Action::Reject(REASON_DEFAULT.into())));
+        assert_eq!(read(false, 200, &long), Ok(Decision::Reject("ü".repeat(256))));
+        assert_eq!(read(true, 200, r#"{"action":"reject"}"#), Ok(Decision::Reject(REASON_DEFAULT.into())));
     }
 
     #[test]
