@@ -1,16 +1,5 @@
 // Generated from apps/console/src by `npm run build`.
 
-// ../web/src/dom.ts
-function h(tag, attributes = {}, ...children) {
-  const element = document.createElement(tag);
-  for (const [name, value] of Object.entries(attributes)) {
-    if (typeof value === "function") element.addEventListener(name.slice(2), value);
-    else if (value !== void 0 && value !== false) element.setAttribute(name, value === true ? "" : String(value));
-  }
-  element.append(...children.filter((child) => child !== void 0 && child !== false));
-  return element;
-}
-
 // src/api.ts
 var ANSWER_TIME_MAX_MS = 2e4;
 var Failure = class extends Error {
@@ -60,6 +49,17 @@ async function explain(response, scope) {
   if (problem?.name === "scope") return `This key lacks the scope \u201C${scope}\u201D. Sign in with a key that has it.`;
   const cause = `${response.status === 404 ? "Not found" : `The server answered ${response.status}`}: ${problem?.detail ?? response.statusText}.`;
   return problem?.temp ? `${cause} Try again.` : cause;
+}
+
+// src/dom.ts
+function h(tag, attributes = {}, ...children) {
+  const element = document.createElement(tag);
+  for (const [name, value] of Object.entries(attributes)) {
+    if (typeof value === "function") element.addEventListener(name.slice(2), value);
+    else if (value !== void 0 && value !== false) element.setAttribute(name, value === true ? "" : String(value));
+  }
+  element.append(...children.filter((child) => child !== void 0 && child !== false));
+  return element;
 }
 
 // src/view.ts
@@ -446,11 +446,13 @@ var find = async ({ api: api2, query }) => {
 // ../../sdk/typescript/ui/body.ts
 var IMAGE_TYPE = /^image\/(png|jpeg|gif|webp|avif)$/;
 var NAME_LEN_MAX = 255;
+var NAME_END_LEN = 8;
 function isImageType(type) {
   return IMAGE_TYPE.test(type);
 }
 function fileName(name) {
-  return name.slice(0, NAME_LEN_MAX).replace(/[\p{Cc}\p{Bidi_Control}]/gu, "") || "file";
+  const visible = name.replace(/[\p{Cc}\p{Bidi_Control}]/gu, "") || "file";
+  return visible.length > NAME_LEN_MAX ? `${visible.slice(0, NAME_LEN_MAX - NAME_END_LEN - 1)}\u2026${visible.slice(-NAME_END_LEN)}` : visible;
 }
 
 // src/evidence.ts

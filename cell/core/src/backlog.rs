@@ -4,11 +4,12 @@
 use std::num::NonZeroU32;
 use std::sync::Arc;
 
+use cell_store::{Disk, Entity};
 use cell_types::{ConversationId, ConversationKind, PlacementKey};
 
 use crate::Error;
 use crate::row::{HeadBroadcastKey, OutboxKey, PendingSettingsKey};
-use crate::store::{Disk, Entity, Index, IndexKey, RowKey};
+use crate::store::{Index, IndexKey, RowKey};
 
 /// The default row limit. A row takes a few hundred bytes, in memory and on disk. At the limit, sends that need another
 /// row are refused.
@@ -58,7 +59,7 @@ fn part_of(key: PlacementKey) -> usize {
 }
 
 impl IndexKey for BacklogKey {
-    const PREFIX: &'static [u8] = b"due/";
+    const PREFIX: &'static [u8] = cell_store::disk::DUE_PREFIX;
 
     fn write(&self) -> Vec<u8> {
         self.0.to_vec()

@@ -3,6 +3,7 @@
 use std::num::NonZeroU32;
 
 use bytes::Bytes;
+use cell_store::postcard_row;
 use cell_types::restore::RestoreStage;
 use cell_types::{CellName, ConversationId, Epoch, Era, HistoryEpoch, Level, NodeId, PlacementKey, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -10,7 +11,6 @@ use serde::{Deserialize, Serialize};
 use crate::LogPosition;
 use crate::record::Subscribed;
 use crate::restore::Restore;
-use crate::store::codec::postcard_row;
 use crate::stored::{Identity, Lineage, OwnedRange, Registered, Settings};
 
 /// The counter of one user's erasures and rewinds fits in this many bits.
@@ -157,5 +157,5 @@ pub(crate) struct Position {
 postcard_row!(Position, "position");
 
 impl Position {
-    pub(crate) const KEY: &'static [u8] = b"position";
+    pub(crate) const KEY: &'static [u8] = cell_store::disk::POSITION_KEY;
 }

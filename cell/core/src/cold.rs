@@ -10,7 +10,7 @@
 //! cache     the frames and postings that were fetched recently
 //! ```
 //!
-//! A read that lacks a frame fails with [`crate::Error::Sealed`]. The server fetches what that names and repeats the read. A command
+//! A read that lacks a frame fails with [`crate::Error::Elsewhere`]. The server fetches what that names and repeats the read. A command
 //! that needs a sealed block changes nothing and gets [`crate::Reply::Sealed`]. The leader thaws the block and repeats the command.
 //!
 //! A part that cannot be fetched is marked for the request: a page ends before it, and a search skips it. An erasure passes over it,
@@ -37,13 +37,14 @@ pub(crate) use self::read::MessageBlocks;
 pub use self::read::{Fetch, Loaded, Need, Span, faulted};
 pub use self::walk::{Cursor, Rules, Step, Walk};
 pub use crate::command::Thawing;
+pub use crate::row::{Live, Piece, Secret, Segment, SegmentId, Unreferenced, Usage};
+use cell_store::Row;
+
 use crate::record::BlockDigest;
 use crate::row::MessageBlock;
-pub use crate::row::{Live, Piece, Secret, Segment, SegmentId, Unreferenced, Usage};
-use crate::store::Row;
 
 pub(crate) fn digest(block: &MessageBlock) -> BlockDigest {
     let mut bytes = Vec::new();
     block.write(&mut bytes);
-    crate::store::key::take(&Sha256::digest(bytes)[..16])
+    cell_store::key::take(&Sha256::digest(bytes)[..16])
 }

@@ -13,7 +13,7 @@ use cell_types::{ConversationId, Cseq, Level, MessageId, Timestamp, UserId};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::Error;
-use crate::row::{Bucket, BucketEntry, BucketKey, Conversation, MessageBlockKey, MessageRef};
+use crate::row::{Bucket, BucketEntry, BucketKey, Conversation, MessageBlock, MessageBlockKey, MessageRef};
 use crate::store::Table;
 use crate::tables::{Tables, expect_row};
 
@@ -76,9 +76,9 @@ pub(crate) fn find(
             let key = MessageBlockKey::of(id, cseq);
             let block = match tables.messages.peek(&key)? {
                 Some(hot) => hot,
-                None => crate::store::Peek::Decoded(expect_row(tables.block(key)?, "message")?),
+                None => cell_store::Peek::Decoded(expect_row(tables.block(key)?, "message")?),
             };
-            if is_sent_as(expect_row(block.message(cseq), "message")?, user, mid) {
+            if is_sent_as(expect_row(MessageBlock::peek(&block, cseq), "message")?, user, mid) {
                 return Ok(Lookup::Known(cseq));
             }
             collisions += 1;
@@ -102,7 +102,7 @@ pub(crate) fn is_newest(
         return Ok(false);
     }
     let block = tables.messages.peek(&MessageBlockKey::of(id, newest))?;
-    let message = block.as_ref().and_then(|block| block.message(newest));
+    let message = block.as_ref().and_then(|block| MessageBlock::peek(block, newest));
     Ok(message.is_some_and(|message| is_sent_as(message, user, mid)))
 }
 
@@ -246,7 +246,7 @@ fn bucket_key(conversation: ConversationId, buckets: u32, fingerprint: u32) -> B
 
 /// Depends on the conversation, so that IDs that collide in one conversation do not collide in another.
 fn fingerprint(conversation: ConversationId, sender: usize, mid: MessageId) -> u32 {
-    let seed = u64::from_be_bytes(crate::store::key::take(&conversation.to_bytes()[17..]));
+    let seed = u64::from_be_bytes(cell_store::key::take(&conversation.to_bytes()[17..]));
     let mut key = [0; 24];
     key[..16].copy_from_slice(&mid.as_u128().to_be_bytes());
     key[16..].copy_from_slice(&(sender as u64).to_be_bytes());
@@ -256,15 +256,15 @@ fn fingerprint(conversation: ConversationId, sender: usize, mid: MessageId) -> u
 
 #[cfg(test)]
 mod tests {
-    use crate::tests::changes::*;
-    use cell_types::{Eseq, UserId};
-    use proptest::prelude::*;
     use std::sync::Arc;
 
+    use cell_store::Disk;
+    use cell_types::{Eseq, UserId};
+    use proptest::prelude::*;
+
     use super::*;
-    use crate::row::MessageBlock;
-    use crate::store::Disk;
     use crate::stored::Message;
+    use crate::tests::changes::*;
     use crate::tests::test_cell::{Memory, START, TestCell, direct, sent, sent_again};
     use crate::{Command, Rejection, Reply};
 
@@ -280,7 +280,8 @@ mod tests {
             Self {
                 id: ConversationId::direct(&alice, &bob),
                 conversation: Conversation::direct(&alice, &bob, crate::stored::Lineage::FIRST),
-                tables: Tables::open(Disk::open(Memory::default().database()).unwrap()).unwrap(),
+                tables: Tables::open(Disk::open(Memory::default().database(), &crate::store::schema::SCHEMA).unwrap())
+                    .unwrap(),
             }
         }
 
@@ -385,7 +386,7 @@ mod tests {
     #[test]
     fn deliberately_colliding_ids_are_refused_but_their_retries_are_not() {
         let mut cell = TestCell::new();
-        let seed = u64::from_be_bytes(crate::store::key::take(&direct("alice", "bob").to_bytes()[17..]));
+        let seed = u64::from_be_bytes(cell_store::key::take(&direct("alice", "bob").to_bytes()[17..]));
         // It cancels the second word of XXH3's secret, and with that a product that has the upper half in it.
         let lower = 0x1cad_21f7_2c81_017c_u64.wrapping_sub(seed).swap_bytes();
         let mut send = |from, to, upper: u128| {

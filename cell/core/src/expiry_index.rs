@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use cell_store::Entity;
+use cell_store::disk::Disk;
+use cell_store::key::take;
 use cell_types::Timestamp;
 use cell_types::planted::{Planted, is_planted};
 
 use crate::Error;
-use crate::store::disk::Disk;
-use crate::store::key::take;
-use crate::store::{Entity, Index, IndexKey};
+use crate::store::{Index, IndexKey};
 
 /// Takes a few hundred bytes for each user and conversation.
 #[derive(Debug)]

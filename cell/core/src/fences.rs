@@ -5,10 +5,12 @@
 
 use std::time::Duration;
 
+use cell_store::Entity;
 use cell_types::{Timestamp, UserId, UserKey};
 
 use crate::state::State;
-use crate::store::{Entity, IndexKey};
+use crate::store::IndexKey;
+use crate::store::key::ChatEntity;
 use crate::tables::Tables;
 
 /// No partition or stall that a session survives lasts this long. At the model size, a cell then keeps about 150,000 fences.

@@ -1,8 +1,9 @@
 //! Entry points for the fuzz targets in `e2e/fuzz`. Each panics if a parser breaks its contract.
 
+use cell_store::codec::{self, Row};
+use cell_store::runs::chunk;
+
 use crate::row::*;
-use crate::store::codec::{self, Row};
-use crate::store::runs::chunk;
 use crate::{Batch, Chunk};
 
 /// The first byte chooses the kind of row. The rest gets a correct checksum, so that it reaches the parser.

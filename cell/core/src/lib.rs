@@ -39,23 +39,21 @@ pub mod view;
 mod work;
 
 pub use backlog::BacklogKey;
+pub use cell_store::Error;
 pub use command::{ACCEPTED_FOR_MS, INLINE_MEMBERS_MAX, Screening};
 pub use effect::Effect;
 pub use fences::FENCE_LIFETIME;
 pub use hidden::HiddenMessages;
 pub use prefetch::{Fetched, Prefetch, Reads, Subject};
-pub use query::scan;
 pub use query::{
     Admission, Attachment, AttachmentPage, BacklogReader, BatchLimits, BlockedUsers, CatalogPage, CatalogPosition,
     ConversationOverview, ConversationScan, DirectoryPage, ErasureState, EventRun, NumberedEvent, PENDING_PAGE_LEN,
     Page, PendingDelivery, PendingKind, PendingPage, ReadUpto, ReportView, Room, RoomChanges, SentMessages,
-    UserOverview,
+    UserOverview, scan,
 };
 pub use record::{Batch, Command};
 pub use reply::{Erased, Rejection, Reply};
 pub use restore::{BacklogMark, NewEra};
 pub use snapshot::{Chunk, SnapshotHeader, SnapshotReader, SnapshotWriter};
-pub use state::{
-    Checkpoint, Error, LogPosition, ReadAhead, Rewrite, RewrittenFile, State, StateFile, WrittenCheckpoint,
-};
+pub use state::{Checkpoint, LogPosition, ReadAhead, Rewrite, RewrittenFile, State, StateFile, WrittenCheckpoint};
 pub use sweep_scan::{Scanned, SweepScan};

@@ -120,11 +120,13 @@ fn replace_body(entry: &mut Arc<MailboxEntry>, new: Body) -> Option<Body> {
 
 #[cfg(test)]
 mod tests {
+    use cell_store::{Entity, Row};
     use cell_types::Cseq;
 
     use super::*;
     use crate::record::*;
-    use crate::store::{Entity, Row, RowKey};
+    use crate::store::RowKey;
+    use crate::store::key::ChatEntity;
     use crate::tests::test_cell::*;
 
     /// The numbers of Bob's entries whose bodies have their own row.

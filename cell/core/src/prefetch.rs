@@ -4,11 +4,12 @@
 
 use std::sync::Arc;
 
+use cell_store::{Disk, Row};
 use cell_types::{ConversationId, ConversationKind, UserKey};
 
 use crate::record::{Action, Batch, Command};
 use crate::row::{Conversation, EventBlockKey, GroupKey, GroupViewKey, MailboxBlockKey, MemberKey, MessageBlockKey};
-use crate::store::{Disk, Row, RowKey, Table};
+use crate::store::{RowKey, Table};
 use crate::tables::Tables;
 use crate::{Error, State, dedupe};
 

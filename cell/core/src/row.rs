@@ -57,7 +57,7 @@ pub(crate) use head_broadcast::{HeadBroadcast, HeadBroadcastKey};
 pub(crate) use listing::{ListedKey, Listing, Partition};
 pub(crate) use long_body::{LongBody, LongBodyKey};
 pub(crate) use mailbox::{MailboxBlock, MailboxBlockKey};
-pub(crate) use member::{ActivityKey, Member, MemberKey, RECENTS_MAX};
+pub(crate) use member::{ActivityKey, Listed, Member, MemberKey, RECENTS_MAX};
 pub(crate) use member_settings::{
     MemberSettings, MemberSettingsKey, PendingSettings, PendingSettingsKey, SettingsView, SettingsViewKey,
 };

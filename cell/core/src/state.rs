@@ -3,21 +3,22 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cell_store::Disk;
 use cell_types::{Attempt, KeyRange, Level, NodeId, PlacementKey, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::cell::Position;
 use crate::digest::{self, Recent};
 use crate::record::Batch;
-use crate::store::Disk;
+use crate::store::schema::SCHEMA;
 use crate::stored::{Identity, OwnedRange, Registered, Settings, SigningKey};
 use crate::tables::Tables;
 use crate::transfer::{ChangedRows, RangeReader, StagedRow, Transfers, weigh};
 use crate::view::Stats;
-use crate::{Effect, Reply, command, work};
+use crate::{Effect, Error, Reply, command, work};
 
 pub use crate::snapshot::SnapshotReader;
-pub use crate::store::{Checkpoint, ReadAhead, Rewrite, RewrittenFile, WrittenCheckpoint};
+pub use cell_store::{Checkpoint, ReadAhead, Rewrite, RewrittenFile, WrittenCheckpoint};
 
 /// A position in the replicated log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -27,38 +28,6 @@ pub struct LogPosition {
     pub index: u64,
 }
 
-/// This replica is broken: it must stop. The exception is [`Self::Sealed`].
-#[derive(Debug, Clone, thiserror::Error)]
-pub enum Error {
-    #[error("failed to read or write the state file")]
-    Storage(#[source] Arc<redb::Error>),
-    #[error("the state file is corrupt: {0}")]
-    Corrupt(String),
-    #[error("the state file has format {found}, but this binary supports only up to {known}: run the newer version")]
-    NewerFormat { found: u32, known: u32 },
-    #[error(
-        "the cell is at feature level {level}, but this binary supports only up to {supported}: run the newer version"
-    )]
-    NewerLevel { level: Level, supported: Level },
-    #[error("this replica diverged: its digest after entry {index} is {own:016x}, the cell's is {cells:016x}")]
-    Diverged { index: u64, own: u64, cells: u64 },
-    /// The checksum is correct, so the data is not corrupt.
-    #[error("found {0} that this binary cannot read: run the newer version")]
-    Unknown(String),
-    #[error("entry {got} was applied after entry {last}")]
-    OutOfTurn { last: u64, got: u64 },
-    #[error("the state file contains an incomplete snapshot")]
-    UnfinishedSnapshot,
-    #[error("invalid snapshot chunk: {0}")]
-    BadChunk(&'static str),
-    /// The original file is unaffected.
-    #[error("failed to rewrite the state file: {0}")]
-    Rewrite(&'static str),
-    /// Only reads fail with it. See [`crate::cold::faulted`].
-    #[error("the read needs history from cold storage")]
-    Sealed(Box<crate::cold::Need>),
-}
-
 /// A cell's replicated state. Reads see what was applied last, durable or not.
 pub struct State {
     pub(crate) tables: Tables,
@@ -66,7 +35,8 @@ pub struct State {
     digests: Recent,
     digest_input: digest::Input,
     durable: Position,
-    is_checkpointing: bool,
+    /// The position of the checkpoint that is being written.
+    checkpointing: Option<Position>,
     /// See [`Self::request_conversion`].
     is_conversion_requested: bool,
     /// (commands, bytes) since the last checkpoint began, and in the one before.
@@ -96,7 +66,7 @@ impl State {
     ///
     /// The database keeps the cache size that its opener set. A file of a newer format is refused.
     pub fn open(database: redb::Database) -> Result<Self, Error> {
-        Self::over(Disk::open(database)?)
+        Self::over(Disk::open(database, &SCHEMA)?)
     }
 
     pub(crate) fn over(disk: Arc<Disk>) -> Result<Self, Error> {
@@ -111,7 +81,7 @@ impl State {
             digests: Recent::default(),
             digest_input: digest::Input::default(),
             durable,
-            is_checkpointing: false,
+            checkpointing: None,
             is_conversion_requested: false,
             changed: (0, 0),
             clean: (0, 0),
@@ -182,10 +152,10 @@ impl State {
 
     /// Freezes what changed since the last checkpoint, to be written off the ack path. `None` while one is under way.
     pub fn begin_checkpoint(&mut self) -> Option<Checkpoint> {
-        if self.is_checkpointing {
+        if self.checkpointing.is_some() {
             return None;
         }
-        self.is_checkpointing = true;
+        self.checkpointing = Some(self.tables.position.clone());
         self.clean = std::mem::take(&mut self.changed);
         let mut checkpoint = self.tables.freeze();
         checkpoint.is_import = 2 * std::mem::take(&mut self.imported) > self.clean.0;
@@ -196,8 +166,7 @@ impl State {
     /// A checkpoint from [`Self::begin_checkpoint`] is on disk.
     pub fn end_checkpoint(&mut self, written: WrittenCheckpoint) {
         self.tables.set_disk(written.disk);
-        self.durable = written.position;
-        self.is_checkpointing = false;
+        self.durable = self.checkpointing.take().expect("a checkpoint was begun");
     }
 
     /// Whether the file has rows from before feature level 6 that are not compressed yet. Differs between replicas.
@@ -213,12 +182,14 @@ impl State {
 
     /// Begins to copy the state into an empty database. `None` while a checkpoint or another rewrite is under way.
     pub fn begin_rewrite(&self, database: redb::Database) -> Option<Rewrite> {
-        if self.is_checkpointing { None } else { Rewrite::begin(self.tables.disk(), database) }
+        if self.checkpointing.is_some() { None } else { Rewrite::begin(self.tables.disk(), database) }
     }
 
     /// Continues on the rewritten file, which must hold the last durable checkpoint. Returns the old file: dropping it may block.
     pub fn switch_file(&mut self, file: RewrittenFile) -> Result<Box<dyn Send>, Error> {
-        if self.is_checkpointing || file.position != self.durable {
+        if self.checkpointing.is_some()
+            || file.disk.get_cell::<Position>(Position::KEY)?.unwrap_or_default() != self.durable
+        {
             return Err(Error::Rewrite("another checkpoint began after the copy was finished"));
         }
         let old = Arc::clone(self.tables.disk());

@@ -5,13 +5,14 @@
 
 mod index;
 
+use cell_store::Entity;
 use cell_types::backend::EventType;
 use cell_types::{ConversationId, Eseq, Notice};
 
 use crate::Error;
 use crate::record::SubscriptionKey;
 use crate::row::{Conversation, Event, Pending, PendingKey};
-use crate::store::{Entity, RowKey};
+use crate::store::RowKey;
 use crate::tables::Tables;
 
 pub(crate) use index::{IndexKey as PendingIndexKey, PendingIndex};

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cell_store::{Disk, Entity};
 use cell_types::{KeyRange, PlacementKey, Timestamp};
 
 use crate::command::{next_entity, would_sweep};
-use crate::store::{Disk, Entity};
 use crate::tables::Tables;
 use crate::{Error, State};
 

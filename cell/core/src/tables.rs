@@ -3,13 +3,10 @@
 mod lookups;
 mod rules;
 
-use crate::row::{
-    ByCatalog, CatalogKey, Cataloged, Conduct, ConductKey, FormerKey, GroupMember, ReportKey, StoredReport, Unlisted,
-    UnlistedKey,
-};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use cell_store::{Checkpoint, Disk, Entity, Layers};
 use cell_types::{ConversationId, Level, PlacementKey, Timestamp, UserKey};
 
 use crate::backlog::{BacklogIndex, BacklogKey};
@@ -22,15 +19,17 @@ use crate::row::{
     Group, GroupDetails, GroupDetailsKey, GroupKey, GroupUpdate, GroupUpdateKey, GroupView, GroupViewKey,
     HeadBroadcast, HeadBroadcastKey, Held, Holder, HolderKey, LabelsKey, ListedKey, LongBody, LongBodyKey,
     MailboxBlock, MailboxBlockKey, Member, MemberEvent, MemberKey, MemberSettings, MemberSettingsKey, Mentioned,
-    MentionedKey, MessageBlock, MessageBlockKey, Outbox, OutboxKey, OwnReadKey, OwnRequestsKey, Pending, PendingKey,
-    PendingReceipt, PendingSettings, PendingSettingsKey, ProfileKey, PushKey, Pushes, ReadReceiptKey, Replies,
-    RepliesKey, Requests, RequestsKey, Restrictions, RestrictionsKey, Segment, SegmentId, SettingsView,
-    SettingsViewKey, SigningKeyId, SweepMark, SweepMarkKey, Tagged, TaggedKey, Uploading, User, Withdrawal,
-    WithdrawalKey,
+    MentionedKey, MessageBlock, MessageBlockKey, Outbox, OutboxKey, Outsider, OutsiderIn, OutsiderKey, OwnReadKey,
+    OwnRequestsKey, Pending, PendingKey, PendingReceipt, PendingSettings, PendingSettingsKey, ProfileKey, PushKey,
+    PushOwner, PushOwnerKey, Pushes, ReadReceiptKey, Replies, RepliesKey, Requests, RequestsKey, Restrictions,
+    RestrictionsKey, Segment, SegmentId, SettingsView, SettingsViewKey, SigningKeyId, SweepMark, SweepMarkKey, Tagged,
+    TaggedKey, Uploading, User, Withdrawal, WithdrawalKey,
 };
-use crate::row::{Outsider, OutsiderIn, OutsiderKey, PushOwner, PushOwnerKey};
-use crate::store::LargeIndex;
-use crate::store::{Checkpoint, Disk, Entity, Index, Layers, RowKey, Table};
+use crate::row::{
+    ByCatalog, CatalogKey, Cataloged, Conduct, ConductKey, FormerKey, GroupMember, Listed, ReportKey, StoredReport,
+    Unlisted, UnlistedKey,
+};
+use crate::store::{Index, LargeIndex, RowKey, Table};
 use crate::stored::{Labels, Profile, SigningKey};
 use crate::subscriptions::PendingIndex;
 use crate::transfer::{Changes, Transfers};
@@ -128,7 +127,7 @@ macro_rules! tables {
 tables! {
     mailboxes: MailboxBlockKey, MailboxBlock;
     members: MemberKey, Member;
-    activity: ActivityKey, ConversationId;
+    activity: ActivityKey, Listed;
     messages: MessageBlockKey, MessageBlock;
     events: EventBlockKey, EventBlock;
     dedupe: BucketKey, Bucket;
@@ -158,7 +157,7 @@ tables! {
     discarded_files: DiscardedKey, Discarded;
     outsiders: OutsiderKey, Outsider;
     push_owners: PushOwnerKey, PushOwner;
-    listed: ListedKey, ConversationId;
+    listed: ListedKey, Listed;
     labels: LabelsKey, Labels;
     mentioned: MentionedKey, Mentioned;
     replies: RepliesKey, Replies;
@@ -343,7 +342,11 @@ impl Tables {
 
     /// Freezes every table.
     pub(crate) fn freeze(&mut self) -> Checkpoint {
-        let own = (self.cell.clone(), self.position.clone(), self.transfers.clone());
+        let own = [
+            own_row(Cell::KEY, &self.cell),
+            own_row(Transfers::KEY, &self.transfers),
+            own_row(Position::KEY, &self.position),
+        ];
         let keys = self.backlog.freeze().chain(self.push_users.freeze()).chain(self.expiry_index.freeze());
         let keys =
             keys.chain(self.uploading.freeze()).chain(self.discarded_index.freeze()).chain(self.sweep_index.freeze());
@@ -355,8 +358,8 @@ impl Tables {
             .chain(self.catalog_index.freeze());
         let empty_rows =
             keys.chain(self.running_erasures.freeze()).map(|(key, is_present)| (key, is_present.then(Vec::new)));
-        let indexes = Box::new(empty_rows.chain(self.pending_index.freeze()));
-        let mut checkpoint = Checkpoint::new(Arc::clone(&self.disk), own, indexes);
+        let rows = Box::new(own.into_iter().chain(empty_rows).chain(self.pending_index.freeze()));
+        let mut checkpoint = Checkpoint::new(Arc::clone(&self.disk), self.level(), rows);
         self.all_mut().for_each(|table| checkpoint.add(table.freeze()));
         checkpoint
     }
@@ -379,6 +382,12 @@ impl Tables {
     pub(crate) fn rows_in_memory(&self) -> (usize, usize) {
         self.all().map(Layers::rows_in_memory).fold((0, 0), |sum, rows| (sum.0 + rows.0, sum.1 + rows.1))
     }
+}
+
+fn own_row(key: &[u8], row: &impl cell_store::Row) -> (Vec<u8>, Option<Vec<u8>>) {
+    let mut value = Vec::new();
+    cell_store::codec::encode(key, row, &mut value);
+    (key.to_vec(), Some(value))
 }
 
 /// Unwraps a row whose existence another row implies.

@@ -16,6 +16,7 @@ pub(crate) mod import;
 mod large_groups;
 mod moderation;
 mod properties;
+mod store;
 mod subscriptions;
 pub(crate) mod test_cell;
 pub(crate) mod two_cells;

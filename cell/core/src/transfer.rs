@@ -5,12 +5,10 @@ mod digest;
 mod patch;
 mod reader;
 
+use cell_store::{Entity, postcard_row};
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{Attempt, CellName, Claim, Directory, Epoch, KeyRange, PlacementKey};
 use serde::{Deserialize, Serialize};
-
-use crate::store::Entity;
-use crate::store::codec::postcard_row;
 
 pub use changes::ChangedRows;
 pub(crate) use changes::Changes;

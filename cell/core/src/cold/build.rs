@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cell_store::Row;
 use cell_types::{ConversationId, PlacementKey};
 
 use super::frame::{self, Frame};
@@ -12,7 +13,6 @@ use super::walk::{CONTENT_LEN, EXTENT_BLOCKS_MAX};
 use super::{Damaged, Fetch, Loaded, Span, cipher, digest, postings};
 use crate::record::{ColdCommand, Command, SealStep};
 use crate::row::{BlockMark, Conversation, Extent, FrameMark, MessageBlock, Place, Secret, SegmentId};
-use crate::store::Row;
 
 /// A segment takes no more jobs at this size, so that it stays below 64 MiB.
 const SEGMENT_LEN: usize = 48 << 20;

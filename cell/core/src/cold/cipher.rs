@@ -51,5 +51,5 @@ fn key(secret: &Secret) -> LessSafeKey {
 }
 
 fn nonce(index: usize) -> Nonce {
-    Nonce::assume_unique_for_key(crate::store::key::take(&(index as u128).to_le_bytes()[..12]))
+    Nonce::assume_unique_for_key(cell_store::key::take(&(index as u128).to_le_bytes()[..12]))
 }

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cell_store::Row;
+use cell_store::codec::write_postcard;
 use cell_types::{Body, Cseq, Eseq, MessageId, Reaction, Timestamp, UserId};
 use serde::{Deserialize, Serialize};
 
 use crate::record::ImportedMessage;
 use crate::row::{BodyHash, ERASED, MessageBlock};
-use crate::store::Row;
-use crate::store::codec::write_postcard;
 use crate::stored::{Message, MessageFlags};
 
 const FORMAT: u8 = 1;

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use cell_store::Row;
 use cell_types::{ConversationId, Cseq, Eseq, UserId};
 
 use super::{MessageBlocks, Span, frame};
 use crate::record::{ColdCommand, Command};
 use crate::row::{BlockMark, ERASED, Erasing, MessageBlock, MessageBlockKey, Segment, SegmentId};
-use crate::store::Row;
 use crate::stored::{Message, MessageFlags};
 use crate::tables::expect_row;
 use crate::{Error, State};

@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use cell_store::Row;
 use cell_types::{ConversationId, Cseq};
 
 use super::cipher::{self, Damaged};
@@ -11,7 +12,6 @@ use super::postings::Postings;
 use super::{Cache, Content};
 use crate::Error;
 use crate::row::{Conversation, Extent, ExtentKey, Live, MessageBlock, MessageBlockKey, Part, Secret, SegmentId};
-use crate::store::Row;
 use crate::tables::{Tables, expect_row};
 
 /// The most that a read fetches beyond the frame that it lacks.
@@ -47,15 +47,17 @@ pub struct Loaded(pub(super) Vec<Arc<Content>>);
 
 /// Separates a lack of sealed data, after which a read is repeated, from the errors that stop a replica.
 pub fn faulted<T>(result: Result<T, Error>) -> Result<Result<T, Need>, Error> {
-    match result {
-        Err(Error::Sealed(need)) => Ok(Err(*need)),
-        result => result.map(Ok),
-    }
+    result.map(Ok).or_else(|error| Need::of(&error).cloned().map(Err).ok_or(error))
 }
 
 impl Need {
+    /// What a read lacked, if that is why it failed.
+    pub(crate) fn of(error: &Error) -> Option<&Self> {
+        if let Error::Elsewhere(need) = error { need.downcast_ref() } else { None }
+    }
+
     pub(crate) fn error(span: Span, fetches: Vec<Fetch>) -> Error {
-        Error::Sealed(Box::new(Self { span, fetches, is_unreadable: false }))
+        Error::Elsewhere(Arc::new(Self { span, fetches, is_unreadable: false }))
     }
 }
 
@@ -236,7 +238,7 @@ impl<'a> MessageBlocks<'a> {
         }
         match self.frame.as_deref().and_then(Content::frame) {
             Some(frame) => Ok(frame),
-            None => Err(Error::Sealed(Box::new(self.need(conversation, block, ahead)?))),
+            None => Err(Error::Elsewhere(Arc::new(self.need(conversation, block, ahead)?))),
         }
     }
 

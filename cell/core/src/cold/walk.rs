@@ -6,12 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cell_store::{Disk, Entity, Row};
 use cell_types::{ConversationId, OwnedRange, Timestamp};
 
 use super::{Fetch, Job, PendingErasure, Span};
 use crate::command::next_entity;
 use crate::row::{Conversation, Expiring, Extent, Live, MessageBlock, MessageBlockKey, SegmentId};
-use crate::store::{Disk, Entity, Row};
+use crate::store::key::ChatEntity;
 use crate::tables::{Tables, expect_row};
 use crate::{Error, State};
 

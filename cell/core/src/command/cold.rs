@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cell_store::Row;
+use cell_store::codec::FIRST_FORMAT;
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{ConversationId, Cseq};
 
@@ -11,8 +13,6 @@ use super::restore::fork::fork;
 use crate::cold::digest;
 use crate::record::{BlockDigest, ColdCommand, SealStep};
 use crate::row::{Extent, Live, MessageBlock, MessageBlockKey, Place, Segment, SegmentId};
-use crate::store::Row;
-use crate::store::codec::FIRST_FORMAT;
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Rejection, Reply};
 

@@ -1,5 +1,6 @@
 //! Applies a change at most once for each `mid`.
 
+use cell_store::Error;
 use cell_types::{ConversationId, MessageId, UserId};
 use serde::Serialize;
 use xxhash_rust::xxh3::xxh3_64;
@@ -7,7 +8,6 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::record::{Action, Change};
 use crate::reply::{Rejection, Reply};
 use crate::row::{Answered, OwnRequestsKey, Requests, RequestsKey};
-use crate::state::Error;
 use crate::store::{RowKey, Table};
 use crate::tables::Tables;
 

@@ -1,10 +1,11 @@
 //! The users whom a user has blocked, at that user's home.
 
+use cell_store::Error;
 use cell_types::{ConversationId, UserId};
 
 use crate::reply::Rejection;
 use crate::row::SettingsViewKey;
-use crate::state::{Error, State};
+use crate::state::State;
 
 /// The conversations with settings that one page scans, in about ten milliseconds.
 const SCANNED_MAX: usize = 16_384;

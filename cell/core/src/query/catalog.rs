@@ -3,12 +3,13 @@
 use std::fmt;
 use std::str::FromStr;
 
+use cell_store::Entity;
 use cell_types::{ConversationId, Cseq, Eseq, FileId, FileInfo, PlacementKey, Timestamp, UserId};
 use data_encoding::HEXLOWER;
 
 use crate::reply::Rejection;
 use crate::row::{ByCatalog, Catalog, FileKey, ReportKey, StoredReport};
-use crate::store::Entity;
+use crate::store::key::ChatEntity;
 use crate::tables::expect_row;
 use crate::{Error, State};
 

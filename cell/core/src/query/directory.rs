@@ -1,12 +1,13 @@
 //! Lists the conversations of a range for the backend, all of them or those with a tag.
 
+use cell_store::{Entity, Error};
 use cell_types::{ConversationId, KeyRange, PlacementKey, Tag};
 
 use crate::command::next_entity;
 use crate::reply::Rejection;
 use crate::row::ByTag;
-use crate::state::{Error, State};
-use crate::store::Entity;
+use crate::state::State;
+use crate::store::key::ChatEntity;
 use crate::view::Description;
 
 /// Users and conversations that one page scans. No log entry is applied meanwhile.

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
+use cell_store::Entity;
 use cell_types::{ConversationId, Cseq, FileId, FileInfo, KeyRange, PlacementKey, Timestamp, UserId};
 
 use crate::command::next_entity;
 use crate::row::{DiscardedKey, File, FileKey, HolderKey, MemberSettingsKey, MessageBlockKey};
-use crate::store::Entity;
+use crate::store::key::ChatEntity;
 use crate::{Error, Rejection, State};
 
 /// Users, conversations and files that one page scans. No log entry is applied meanwhile.

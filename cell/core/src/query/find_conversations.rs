@@ -1,12 +1,13 @@
 //! Finds a user's conversations by scanning every conversation at its home. After a recovery, the user's own home may
 //! not know them all.
 
+use cell_store::Entity;
 use cell_types::{ConversationId, Cseq, PlacementKey, UserId};
 
 use super::ConversationOverview;
 use crate::command::next_entity;
 use crate::row::{Conversation, Group, MemberSettingsKey};
-use crate::store::Entity;
+use crate::store::key::ChatEntity;
 use crate::view::{Counterpart, OwnSettings};
 use crate::{Error, HiddenMessages, Rejection, State};
 

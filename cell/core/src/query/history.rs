@@ -326,7 +326,9 @@ impl<'a> Pager<'a> {
             return Ok(None);
         }
         let message = match self.read(cseq) {
-            Err(Error::Sealed(need)) if need.is_unreadable && self.taken > 0 => return Ok(None),
+            Err(error) if crate::cold::Need::of(&error).is_some_and(|need| need.is_unreadable) && self.taken > 0 => {
+                return Ok(None);
+            }
             read => read?,
         };
         let message = self.visibility.show(message);

@@ -2,10 +2,10 @@
 
 use std::ops::RangeInclusive;
 
+use cell_store::Error;
 use cell_types::{ConversationId, ListFilter, Tag, Useq, UserKey};
 
 use crate::row::{ActivityKey, ListedKey, Member, MemberKey, Partition, SettingsView};
-use crate::state::Error;
 use crate::tables::{Tables, expect_row};
 
 /// A conversation, and the mailbox entry that is its position in the list.
@@ -57,11 +57,11 @@ impl Tables {
                     ListedKey::new(user, tag, partition, newest),
                     ListedKey::new(user, tag, partition, oldest),
                 )?;
-                sources.push(Box::new(rows.map(|row| row.map(|(key, id)| (key.newest(), *id)))));
+                sources.push(Box::new(rows.map(|row| row.map(|(key, id)| (key.newest(), id.0)))));
             }
             if filter.tag.is_none() {
                 let rows = self.activity.range(ActivityKey::new(user, newest), ActivityKey::new(user, oldest))?;
-                sources.push(Box::new(rows.map(|row| row.map(|(key, id)| (key.newest(), *id)))));
+                sources.push(Box::new(rows.map(|row| row.map(|(key, id)| (key.newest(), id.0)))));
             }
         }
         let mut sources: Vec<_> = sources.into_iter().map(Iterator::peekable).collect();

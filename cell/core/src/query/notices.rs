@@ -1,10 +1,10 @@
 //! The changes of members, name and timer that belong to a page of history. They are read from the conversation's events.
 
+use cell_store::Error;
 use cell_types::{ConversationId, ConversationKind, Cseq, Eseq, GroupHistory, Notice, Timestamp, UserId};
 
 use super::events::{Events, Outline};
 use crate::row::{Conversation, MemberSettingsKey};
-use crate::state::Error;
 use crate::stored::MailboxKind;
 use crate::tables::Tables;
 use crate::view::{History, HistoryNotice, HistoryPage};

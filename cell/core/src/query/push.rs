@@ -7,8 +7,7 @@ use cell_types::{ConversationId, ListFilter, Timestamp, Useq, UserId, UserKey};
 
 use crate::row::{GroupViewKey, MailboxBlockKey, Member, MemberKey, PushKey, RECENTS_MAX};
 use crate::store::Blocks;
-use crate::stored::MailboxKind;
-use crate::stored::{DeadPush, PushDevice};
+use crate::stored::{DeadPush, MailboxKind, PushDevice};
 use crate::tables::expect_row;
 use crate::view::{Badges, Counterpart, MailboxPage, MutedGroup, PendingPushes, PushItem};
 use crate::{Error, Rejection, State};

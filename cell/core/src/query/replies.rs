@@ -1,9 +1,10 @@
 //! Counts the replies to messages, at their conversation's home.
 
+use cell_store::Error;
 use cell_types::ConversationId;
 
 use crate::row::RepliesKey;
-use crate::state::{Error, State};
+use crate::state::State;
 use crate::stored::Message;
 use crate::view::ReplyCounts;
 

@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use cell_store::codec;
 use cell_types::{ConversationId, Cseq, Timestamp, UserId, UserKey};
 use serde::{Deserialize, Serialize};
 
@@ -20,10 +21,9 @@ use self::sealed::{Found, SealedBlocks};
 use super::frame_bytes;
 use super::history::Visibility;
 use crate::cold::{Need, faulted};
-use crate::row::MessageRef;
-use crate::row::{Group, MessageBlock, MessageBlockKey, RepliesKey};
+use crate::row::{Group, MessageBlock, MessageBlockKey, MessageRef, RepliesKey};
+use crate::store::RowKey;
 use crate::store::table::Detached;
-use crate::store::{RowKey, codec};
 use crate::stored::Message;
 use crate::tables::expect_row;
 use crate::{Error, Rejection, State, content};

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use cell_store::Entity;
 use cell_types::backend::EventType;
 use cell_types::{ConversationId, Eseq, KeyRange, PlacementKey, Timestamp, UserId};
 
@@ -9,7 +10,7 @@ use super::events::Events;
 use super::{DECODED_BYTES_MAX, frame_bytes};
 use crate::record::{EventPosition, EventTypes, Subscribed, SubscriptionKey};
 use crate::row::{Conversation, Pending, PendingKey};
-use crate::store::Entity;
+use crate::store::key::ChatEntity;
 use crate::subscriptions::PendingIndexKey;
 use crate::tables::{Tables, expect_row};
 use crate::view::LoggedEvent;

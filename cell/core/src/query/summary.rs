@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use cell_store::Error;
 use cell_types::ConversationKind;
 
 use crate::hidden::HiddenMessages;
 use crate::row::{GroupView, GroupViewKey, LabelsKey, Member, MemberKey, SettingsView, SettingsViewKey};
-use crate::state::Error;
 use crate::stored::{ConversationSummary, Counterpart, Labels, OwnSettings};
 use crate::tables::{Tables, expect_row};
 

@@ -3,10 +3,11 @@
 use std::collections::VecDeque;
 use std::sync::Mutex;
 
+use cell_store::Error;
 use cell_types::{ListFilter, Useq, UserKey};
 
 use crate::row::{Member, MemberKey, SettingsView};
-use crate::state::{Error, State};
+use crate::state::State;
 use crate::tables::{Tables, expect_row};
 
 /// The total covers this many of the most recently active conversations that are unread, which takes about ten milliseconds.

@@ -1,15 +1,17 @@
 //! Administrative reads: the data that a user's home cell stores, and the conversations that it may not know yet.
 
+use std::collections::BTreeSet;
+
+use cell_store::Entity;
 use cell_types::{
     Audience, ConversationId, ConversationKind, Cseq, DeviceId, KeyRange, PlacementKey, Timestamp, UserId, UserKey,
 };
-use std::collections::BTreeSet;
 
-use crate::row::OutsiderIn;
-use crate::row::Uploading;
-use crate::row::{GroupViewKey, Member, MemberKey, OutboxKey, PendingSettingsKey, SettingsViewKey};
-use crate::store::Entity;
+use crate::row::{
+    GroupViewKey, Member, MemberKey, OutboxKey, OutsiderIn, PendingSettingsKey, SettingsViewKey, Uploading,
+};
 use crate::store::RowKey;
+use crate::store::key::ChatEntity;
 use crate::stored::{Profile, ProfileFields};
 use crate::view::{Counterpart, OwnSettings};
 use crate::{BacklogKey, Error, Rejection, State};

@@ -36,7 +36,7 @@ impl ImportedMessage {
     pub(crate) fn hash(&self, files: &[FileId]) -> crate::row::BodyHash {
         let mut bytes = postcard::to_vec(self).expect("writing to memory cannot fail");
         bytes.extend(files.iter().flat_map(|file| file.to_bytes()));
-        crate::store::key::take(&Sha256::digest(bytes)[..16])
+        cell_store::key::take(&Sha256::digest(bytes)[..16])
     }
 }
 

@@ -2,8 +2,9 @@
 
 use cell_types::{ConversationKind, Level, UserId};
 
-use super::{Action, ApplyDeliveries, Change, Command, DeliveryKind, DeliveryRecord, Recipient, SendMessage};
-use super::{content_len, level7};
+use super::{
+    Action, ApplyDeliveries, Change, Command, DeliveryKind, DeliveryRecord, Recipient, SendMessage, content_len, level7,
+};
 use crate::stored::MailboxKind;
 use crate::transfer::weigh;
 

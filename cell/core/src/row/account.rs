@@ -1,10 +1,11 @@
 //! A user's profile, ban and erasure job. Most users have none of these rows.
 
+use cell_store::{Entity, KeyBytes, postcard_row};
 use cell_types::{Timestamp, UserKey};
 use serde::{Deserialize, Serialize};
 
-use crate::store::codec::postcard_row;
-use crate::store::{Entity, IndexedRow, KeyBytes, RowKey};
+use crate::store::key::ChatEntity;
+use crate::store::{IndexedRow, RowKey};
 use crate::stored::Profile;
 
 postcard_row!(Profile, "profile");

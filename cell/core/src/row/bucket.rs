@@ -1,10 +1,12 @@
 //! A bucket of a conversation's dedupe table, kept in memory as it is stored: entries of a fixed width.
 
+use cell_store::codec::Row;
+use cell_store::key::take;
+use cell_store::{Entity, KeyBytes};
 use cell_types::{ConversationId, Cseq};
 
-use crate::store::codec::Row;
-use crate::store::key::take;
-use crate::store::{Entity, KeyBytes, RowKey};
+use crate::store::RowKey;
+use crate::store::key::ChatEntity;
 
 /// Fingerprint (4) and `cseq` (8).
 const ENTRY_LEN: usize = 12;

@@ -1,9 +1,9 @@
 //! Lists things that are scattered over a cell's users and conversations, and that the backend or the leader enumerates.
 
+use cell_store::{Entity, KeyBytes, postcard_row};
 use serde::{Deserialize, Serialize};
 
-use crate::store::codec::postcard_row;
-use crate::store::{Entity, IndexKey, KeyBytes, RowKey};
+use crate::store::{IndexKey, RowKey};
 
 /// The numbers are part of the storage format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

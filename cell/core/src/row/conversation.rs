@@ -1,12 +1,13 @@
 //! A conversation at its home: its sequence numbers and its participants.
 
+use cell_store::{Entity, KeyBytes, postcard_row};
 use cell_types::{ConversationId, ConversationKind, Cseq, Era, Eseq, Timestamp, Ttl, UserId, UserKey};
 use serde::{Deserialize, Serialize};
 
 use super::Publication;
 use super::derived::Derived;
-use crate::store::codec::postcard_row;
-use crate::store::{Entity, KeyBytes, RowKey};
+use crate::store::RowKey;
+use crate::store::key::ChatEntity;
 use crate::stored::Lineage;
 
 /// A mailbox that knows only an older lineage receives the conversation again from its start.

@@ -1,9 +1,9 @@
 //! A conversation's details: their publication at its home, and their copy at a member's home.
 
+use cell_store::postcard_row;
 use cell_types::{ConversationId, Cseq, Eseq, Timestamp, UserKey};
 use serde::{Deserialize, Serialize};
 
-use crate::store::codec::postcard_row;
 use crate::store::key::{member_key, per_member_key};
 use crate::stored::{Labels, Standing};
 

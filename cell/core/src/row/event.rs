@@ -1,10 +1,12 @@
 //! A block of 64 consecutive events of a conversation's log. Each event refers to the data that it changed.
 
+use cell_store::codec::{Row, read_postcard, write_postcard};
+use cell_store::{Entity, KeyBytes};
 use cell_types::{ConversationId, Cseq, Eseq, Level, Notice, Reaction, ReportReason, Timestamp, Ttl, UserId};
 use serde::{Deserialize, Serialize};
 
-use crate::store::codec::{Row, read_postcard, write_postcard};
-use crate::store::{Entity, KeyBytes, RowKey};
+use crate::store::RowKey;
+use crate::store::key::ChatEntity;
 
 /// Events per row: a reference has three to five bytes, so that a row still is small.
 const EVENTS: u64 = 64;

@@ -1,11 +1,12 @@
 //! Locates expiring bodies: one row for each block that has any, keyed by the block's earliest expiry.
 
+use cell_store::{Entity, KeyBytes, postcard_row};
 use cell_types::Timestamp;
 use cell_types::{ConversationId, Eseq, PlacementKey};
 use serde::{Deserialize, Serialize};
 
-use crate::store::codec::postcard_row;
-use crate::store::{Entity, KeyBytes, RowKey};
+use crate::store::RowKey;
+use crate::store::key::ChatEntity;
 
 /// A block whose bodies can expire.
 pub(crate) trait Expiring {

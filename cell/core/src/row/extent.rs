@@ -3,12 +3,13 @@
 use std::fmt;
 use std::ops::Range;
 
+use cell_store::{Entity, KeyBytes, postcard_row};
 use cell_types::{ConversationId, Eseq, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::SegmentId;
-use crate::store::codec::postcard_row;
-use crate::store::{Entity, KeyBytes, RowKey};
+use crate::store::RowKey;
+use crate::store::key::ChatEntity;
 
 /// A conversation's extents have no gaps, from its floor to [`super::Conversation::sealed`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,11 +1,12 @@
 //! The rows of attachments, all at the conversation's home. [`crate::files`] keeps them consistent.
 
+use cell_store::{Entity, KeyBytes, postcard_row};
 use cell_types::{ConversationId, Cseq, FileId, FileInfo, PlacementKey, UserId, UserKey};
 use serde::{Deserialize, Serialize};
 
 use super::MessageBlockKey;
-use crate::store::codec::postcard_row;
-use crate::store::{Entity, IndexKey, IndexedRow, KeyBytes, RowKey};
+use crate::store::key::ChatEntity;
+use crate::store::{IndexKey, IndexedRow, RowKey};
 
 /// A file from its reservation until it is discarded. Exactly one [`Held`] row lists it, unless it is only evidence.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

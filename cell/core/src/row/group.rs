@@ -1,6 +1,7 @@
 //! A group at its home, with its past and present members, and the view of it that each member's home stores.
 
-use crate::store::key::per_member_key;
+use cell_store::codec::{FIRST_FORMAT, Row, read_postcard, write_postcard};
+use cell_store::{Entity, KeyBytes, postcard_row};
 use cell_types::{
     Body, ConversationId, Cseq, Eseq, GroupHistory, MemberChange, MemberRole, MessageId, Timestamp, Useq, UserId,
     UserKey,
@@ -8,9 +9,10 @@ use cell_types::{
 use serde::{Deserialize, Serialize};
 
 use super::derived::Derived;
-use crate::store::codec::{FIRST_FORMAT, Row, postcard_row, read_postcard, write_postcard};
+use crate::store::RowKey;
+use crate::store::key::ChatEntity;
+use crate::store::key::per_member_key;
 use crate::store::key::{conversation_key, member_key};
-use crate::store::{Entity, KeyBytes, RowKey};
 
 /// The number of requests that are kept for deduplication by `mid`. A change takes up to three (its first part, its
 /// newest part and its time of acceptance), so this covers at least 256 commands.

@@ -1,12 +1,13 @@
 //! The parts of a conversation that most messages do not rewrite: its labels, a large group's counts, and a group's deletion.
 
+use cell_store::{Entity, KeyBytes, postcard_row};
 use cell_types::{Body, ConversationId, Cseq, Eseq, MessageId, Tag};
 use serde::{Deserialize, Serialize};
 
 use super::Uncounted;
-use crate::store::codec::postcard_row;
+use crate::store::RowKey;
+use crate::store::key::ChatEntity;
 use crate::store::key::conversation_key;
-use crate::store::{Entity, KeyBytes, RowKey};
 
 /// A conversation has this row only if one of the fields is set.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

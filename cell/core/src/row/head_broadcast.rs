@@ -1,9 +1,9 @@
 //! The progress of broadcasting a large group's head to its members.
 
+use cell_store::postcard_row;
 use cell_types::{ConversationId, Eseq, UserKey};
 use serde::{Deserialize, Serialize};
 
-use crate::store::codec::postcard_row;
 use crate::store::key::conversation_key;
 
 /// A broadcast visits the members in key order, a part in each log entry. It repeats these rounds until there is no new

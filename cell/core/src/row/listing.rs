@@ -1,10 +1,12 @@
 //! A user's list of conversations, partitioned so that every filter reads only its matches.
 
+use cell_store::key::take;
+use cell_store::{Entity, KeyBytes};
 use cell_types::{ConversationId, ConversationKind, ListFilter, Useq, UserKey};
 use serde::{Deserialize, Serialize};
 
-use crate::store::key::take;
-use crate::store::{Entity, KeyBytes, RowKey};
+use crate::store::RowKey;
+use crate::store::key::ChatEntity;
 
 /// The partition that has a conversation: one bit for each condition that a filter can name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

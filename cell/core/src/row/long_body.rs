@@ -1,10 +1,12 @@
 //! A body that is too long to be stored in its mailbox block.
 
+use cell_store::codec::{Row, read_postcard, write_postcard};
+use cell_store::{Entity, KeyBytes};
 use cell_types::{Body, Useq, UserKey};
 use serde::{Deserialize, Serialize};
 
-use crate::store::codec::{Row, read_postcard, write_postcard};
-use crate::store::{Entity, KeyBytes, RowKey};
+use crate::store::RowKey;
+use crate::store::key::ChatEntity;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LongBody(pub(crate) Body);

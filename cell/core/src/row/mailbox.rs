@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
+use cell_store::codec::{Row, read_postcard, write_postcard};
+use cell_store::{Entity, Item, KeyBytes, Peek};
 use cell_types::{ConversationId, Timestamp, Useq, UserKey};
 
 use super::{Expiring, MessageRef};
 use crate::record::content_len;
-use crate::store::codec::{Row, read_postcard, write_postcard};
-use crate::store::{Entity, Item, KeyBytes, Peek, RowKey};
+use crate::store::RowKey;
+use crate::store::key::ChatEntity;
 use crate::stored::{MailboxEntry, MailboxKind};
 
 /// Entries per row: a B-tree row per entry costs ten times as much to write, and a larger block is written again
@@ -89,25 +91,17 @@ impl Item<MailboxBlock> for Arc<MailboxEntry> {
     }
 }
 
-impl Peek<'_, MailboxBlock> {
-    /// See [`Row::content_len`].
-    pub(crate) fn content_len(&self) -> usize {
-        match self {
-            Self::Decoded(block) => block.content_len(),
-            Self::Growing(block) => block.content_len(),
-        }
-    }
-
+impl MailboxBlock {
     /// The message of an entry. The outer `None` means that the block lacks the entry, and the inner one that it is not
     /// a message.
-    pub(crate) fn message(&self, useq: Useq) -> Option<Option<(ConversationId, MessageRef<'_>)>> {
+    pub(crate) fn peek<'a>(block: &'a Peek<'_, Self>, useq: Useq) -> Option<Option<(ConversationId, MessageRef<'a>)>> {
         const OWN: &str = "this process has encoded the entry";
-        Some(match self {
-            Self::Decoded(block) => match &block.get(useq)?.kind {
+        Some(match block {
+            Peek::Decoded(block) => match &block.get(useq)?.kind {
                 MailboxKind::Message { conversation, message } => Some((*conversation, message.into())),
                 _ => None,
             },
-            Self::Growing(block) => {
+            Peek::Growing(block) => {
                 let ((_, tag), rest): ((Timestamp, u8), _) =
                     postcard::take_from_bytes(block.item(index(useq))?).expect(OWN);
                 (tag == MailboxKind::MESSAGE_TAG).then(|| read_postcard(rest).expect(OWN))

@@ -1,5 +1,6 @@
 //! A user's side of a conversation, at the user's home; and the index of a user's conversations by activity.
 
+use cell_store::{Entity, KeyBytes, postcard_row};
 use cell_types::{Body, ConversationId, ConversationKind, Cseq, Eseq, Ttl, Useq, UserId, UserKey};
 use serde::{Deserialize, Serialize};
 
@@ -7,9 +8,9 @@ use super::{KnownDetails, Listing, Partition, Uncounted};
 use crate::content;
 use crate::hidden::HiddenMessages;
 use crate::record::ErasedUpto;
-use crate::store::codec::postcard_row;
+use crate::store::RowKey;
+use crate::store::key::ChatEntity;
 use crate::store::key::member_key;
-use crate::store::{Entity, KeyBytes, RowKey};
 use crate::stored::{MailboxKind, OwnSettings};
 
 /// Messages that a snapshot shows of a conversation.
@@ -163,7 +164,10 @@ impl ActivityKey {
     }
 }
 
-postcard_row!(ConversationId, "activity");
+/// The conversation at a place of a user's list.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Listed(pub(crate) ConversationId);
+postcard_row!(Listed, "activity");
 
 impl RowKey for ActivityKey {
     const KIND: u8 = 4;

@@ -1,11 +1,11 @@
 //! One member's own settings in a conversation. The conversation's home stores the original, and a marker while an
 //! update is pending. The member's home stores a view.
 
+use cell_store::postcard_row;
 use cell_types::{ConversationId, Notify, Timestamp, UserId, UserKey};
 use serde::{Deserialize, Serialize};
 
 use crate::hidden::HiddenMessages;
-use crate::store::codec::postcard_row;
 use crate::store::key::{member_key, per_member_key};
 use crate::stored::Lineage;
 use crate::view::OwnSettings;

@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
+use cell_store::codec::{Row, read_postcard, write_postcard};
+use cell_store::{Entity, Item, KeyBytes, Peek};
 use cell_types::{ConversationId, Cseq, MessageId, Timestamp};
 
 use super::{Erasing, Expiring, MessageRef};
-use crate::store::codec::{Row, read_postcard, write_postcard};
-use crate::store::{Entity, Item, KeyBytes, Peek, RowKey};
+use crate::store::RowKey;
+use crate::store::key::ChatEntity;
 use crate::stored::{Amendment, Message};
 
 /// Messages per row: a page of 50 is then read with four or five lookups.
@@ -242,11 +244,11 @@ impl Item<MessageBlock> for NewMessage<'_> {
     }
 }
 
-impl Peek<'_, MessageBlock> {
-    pub(crate) fn message(&self, cseq: Cseq) -> Option<MessageRef<'_>> {
-        match self {
-            Self::Decoded(block) => block.get(cseq).map(|message| MessageRef::from(&**message)),
-            Self::Growing(block) => {
+impl MessageBlock {
+    pub(crate) fn peek<'a>(block: &'a Peek<'_, Self>, cseq: Cseq) -> Option<MessageRef<'a>> {
+        match block {
+            Peek::Decoded(block) => block.get(cseq).map(|message| MessageRef::from(&**message)),
+            Peek::Growing(block) => {
                 block.item(index(cseq)).map(|bytes| read_postcard(bytes).expect("this process has encoded it"))
             }
         }

@@ -66,9 +66,10 @@ impl<'a> From<&'a Message> for MessageRef<'a> {
 mod tests {
     use std::sync::Arc;
 
+    use cell_store::Row;
+
     use super::*;
     use crate::row::MessageBlock;
-    use crate::store::Row;
     use crate::tests::test_cell::*;
 
     #[test]

@@ -1,9 +1,9 @@
 //! The delivery position of a member whose home is another cell.
 
+use cell_store::postcard_row;
 use cell_types::{ConversationId, Eseq, UserKey};
 use serde::{Deserialize, Serialize};
 
-use crate::store::codec::postcard_row;
 use crate::store::key::per_member_key;
 
 /// One row per remote member, at the conversation's home.

@@ -1,11 +1,11 @@
 //! Records a non-member who has a system message in a conversation. That user's home never learns of the conversation.
 
+use cell_store::postcard_row;
 use cell_types::{ConversationId, UserKey};
 use serde::{Deserialize, Serialize};
 
 use super::Uploading;
 use crate::store::IndexKey;
-use crate::store::codec::postcard_row;
 use crate::store::key::per_member_key;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,11 +1,12 @@
 //! A subscription's position in a conversation. The row exists only while the subscription is behind.
 
+use cell_store::{Entity, KeyBytes, postcard_row};
 use cell_types::{ConversationId, Eseq, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::record::SubscriptionKey;
-use crate::store::codec::postcard_row;
-use crate::store::{Entity, KeyBytes, RowKey};
+use crate::store::RowKey;
+use crate::store::key::ChatEntity;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Pending {

@@ -1,10 +1,11 @@
 //! A user's push registrations and abandoned notifications.
 
+use cell_store::{Entity, KeyBytes, postcard_row};
 use cell_types::UserKey;
 use serde::{Deserialize, Serialize};
 
-use crate::store::codec::postcard_row;
-use crate::store::{Entity, IndexedRow, KeyBytes, RowKey};
+use crate::store::key::ChatEntity;
+use crate::store::{IndexedRow, RowKey};
 use crate::stored::{DeadPush, PushDevice};
 
 /// The row exists only while the user has any. An index lists the users who have one.

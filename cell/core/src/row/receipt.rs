@@ -1,11 +1,13 @@
 //! A read or delivery receipt that waits for delivery to a user in another cell.
 
+use cell_store::key::take;
+use cell_store::{Entity, KeyBytes, postcard_row};
 use cell_types::{ConversationId, Cseq, PlacementKey, Timestamp, UserId, UserKey};
 use serde::{Deserialize, Serialize};
 
-use crate::store::codec::postcard_row;
-use crate::store::key::{member_key, take};
-use crate::store::{Entity, KeyBytes, RowKey};
+use crate::store::RowKey;
+use crate::store::key::ChatEntity;
+use crate::store::key::member_key;
 
 /// The row is removed when the recipient's home acknowledges it. Until then its position only increases.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

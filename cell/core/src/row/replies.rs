@@ -1,11 +1,12 @@
 //! The replies to a message, at its conversation's home.
 
+use cell_store::key::take;
+use cell_store::{Entity, KeyBytes, postcard_row};
 use cell_types::{ConversationId, Cseq, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use crate::store::codec::postcard_row;
-use crate::store::key::take;
-use crate::store::{Entity, KeyBytes, RowKey};
+use crate::store::RowKey;
+use crate::store::key::ChatEntity;
 
 /// The replies among this many consecutive messages share a row, so that no row exceeds about 10 KB.
 const SPAN: u64 = 1_024;

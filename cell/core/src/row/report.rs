@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use cell_store::{Entity, KeyBytes, postcard_row};
 use cell_types::{ConversationId, Eseq, FileId, ReportReason, Timestamp, UserId};
 use serde::{Deserialize, Serialize};
 
-use crate::store::codec::postcard_row;
-use crate::store::{Entity, KeyBytes, RowKey};
+use crate::store::RowKey;
+use crate::store::key::ChatEntity;
 use crate::stored::Message;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);

@@ -1,9 +1,9 @@
 //! The answers to a user's recent writes, by `mid`.
 
+use cell_store::postcard_row;
 use cell_types::{ConversationId, MessageId, UserKey};
 use serde::{Deserialize, Serialize};
 
-use crate::store::codec::postcard_row;
 use crate::store::key::{member_key, per_member_key};
 
 /// The protocol promises this many.

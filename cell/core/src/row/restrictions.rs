@@ -1,12 +1,12 @@
 //! Which clients the backend has forbidden to write in a conversation.
 
-use crate::store::key::per_member_key;
+use cell_store::postcard_row;
 use cell_types::{ConversationId, UserId};
 use cell_types::{Timestamp, UserKey};
 use serde::{Deserialize, Serialize};
 
-use crate::store::codec::postcard_row;
 use crate::store::key::conversation_key;
+use crate::store::key::per_member_key;
 
 /// The row exists while [`super::Conversation::is_restricted`] is set.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,11 +2,12 @@
 
 use std::fmt;
 
+use cell_store::{Entity, KeyBytes, postcard_row};
 use cell_types::{PlacementKey, ReplicaName, Timestamp, UserKey};
 use serde::{Deserialize, Serialize};
 
-use crate::store::codec::postcard_row;
-use crate::store::{Entity, IndexedRow, KeyBytes, RowKey};
+use crate::store::key::ChatEntity;
+use crate::store::{IndexedRow, RowKey};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct SegmentId {

@@ -1,7 +1,8 @@
 //! A key that signs resume tokens. It belongs to the cell, and has no placement key.
 
-use crate::store::codec::postcard_row;
-use crate::store::{Entity, KeyBytes, RowKey};
+use cell_store::{Entity, KeyBytes, postcard_row};
+
+use crate::store::RowKey;
 use crate::stored::SigningKey;
 
 postcard_row!(SigningKey, "signing key");

@@ -1,9 +1,9 @@
 //! Marks a user or a conversation that must be swept soon. Others wait until the leader's slow scan finds them.
 
+use cell_store::{Entity, KeyBytes, postcard_row};
 use serde::{Deserialize, Serialize};
 
-use crate::store::codec::postcard_row;
-use crate::store::{Entity, IndexedRow, KeyBytes, RowKey};
+use crate::store::{IndexedRow, RowKey};
 
 /// The next complete sweep of the entity removes it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

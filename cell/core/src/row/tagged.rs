@@ -1,10 +1,11 @@
 //! Records a conversation's tag at its home, so that the backend can find the conversation by it.
 
+use cell_store::{Entity, KeyBytes, postcard_row};
 use cell_types::ConversationId;
 use serde::{Deserialize, Serialize};
 
-use crate::store::codec::postcard_row;
-use crate::store::{Entity, IndexKey, KeyBytes, RowKey};
+use crate::store::key::ChatEntity;
+use crate::store::{IndexKey, RowKey};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Tagged;

@@ -1,10 +1,11 @@
 //! One user's reactions to a message that only counts them, because its list is full.
 
+use cell_store::{Entity, KeyBytes, postcard_row};
 use cell_types::{ConversationId, Cseq, Reaction, UserId};
 use serde::{Deserialize, Serialize};
 
-use crate::store::codec::postcard_row;
-use crate::store::{Entity, KeyBytes, RowKey};
+use crate::store::RowKey;
+use crate::store::key::ChatEntity;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Unlisted(pub(crate) Vec<Reaction>);

@@ -1,10 +1,12 @@
 //! A user: the mailbox's bounds, and the devices.
 
+use cell_store::codec::{Row, read_postcard, write_postcard};
+use cell_store::{Entity, KeyBytes};
 use cell_types::{Audience, ConversationId, Cseq, DeviceId, HistoryEpoch, Timestamp, Useq, UserId, UserKey};
 use serde::{Deserialize, Serialize};
 
-use crate::store::codec::{Row, read_postcard, write_postcard};
-use crate::store::{Entity, KeyBytes, RowKey};
+use crate::store::RowKey;
+use crate::store::key::ChatEntity;
 
 /// One row per user. It is created on first use, and never deleted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

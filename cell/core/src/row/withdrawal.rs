@@ -1,9 +1,9 @@
 //! Deletions that must reach a member's home although the member does not receive them as events.
 
+use cell_store::postcard_row;
 use cell_types::{ConversationId, Eseq, UserKey};
 use serde::{Deserialize, Serialize};
 
-use crate::store::codec::postcard_row;
 use crate::store::key::per_member_key;
 
 /// Stored at a group's home, at most once for each past or present member. The deletions are read from the log at

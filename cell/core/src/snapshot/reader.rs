@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cell_store::Disk;
+use cell_store::codec::check_sum;
+use cell_store::disk::Part;
 use cell_types::planted::{Planted, is_planted};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::Chunk;
 use crate::cell::{Cell, Position};
-use crate::store::Disk;
-use crate::store::codec::check_sum;
-use crate::store::disk::Part;
 use crate::transfer::Transfers;
 use crate::{Error, LogPosition};
 

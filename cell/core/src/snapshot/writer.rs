@@ -1,5 +1,6 @@
 //! The receiving side: fills an empty state file, and resumes after a crash.
 
+use cell_store::disk::{self, FILE_FORMAT, Part};
 use cell_types::planted::{Planted, is_planted};
 use redb::Database;
 use serde::{Deserialize, Serialize};
@@ -8,7 +9,7 @@ use super::{Chunk, SnapshotHeader};
 use crate::Error;
 use crate::row::BucketKey;
 use crate::store::RowKey;
-use crate::store::disk::{self, FILE_FORMAT, Part};
+use crate::store::schema::SCHEMA;
 
 /// Writes chunks into a database. Until [`Self::finish`], `State::open` refuses that database.
 pub struct SnapshotWriter {
@@ -32,7 +33,7 @@ impl SnapshotWriter {
             return Err(Error::NewerFormat { found: header.format, known: FILE_FORMAT });
         }
         let progress = Progress { header, after: None, is_complete: false };
-        disk::write(&database, |writer| {
+        disk::write(&database, &SCHEMA, |writer| {
             if writer.len()? != 0 || writer.progress()?.is_some() {
                 return Err(Error::BadChunk("the database is not empty"));
             }
@@ -81,7 +82,7 @@ impl SnapshotWriter {
             progress.after = Some(last.clone());
         }
         progress.is_complete = chunk.next.is_none();
-        disk::write_step(&self.database, |writer| {
+        disk::write_step(&self.database, &SCHEMA, |writer| {
             for (key, value) in &chunk.rows {
                 let (part, key) = match key.as_slice() {
                     [0, key @ ..] => (Part::Cell, key),
@@ -103,7 +104,7 @@ impl SnapshotWriter {
         if !self.progress.is_complete {
             return Err(Error::UnfinishedSnapshot);
         }
-        disk::write(&self.database, |writer| {
+        disk::write(&self.database, &SCHEMA, |writer| {
             let is_whole = writer.len()? == self.progress.header.rows;
             if !is_whole && !is_planted(Planted::DedupeNotInSnapshot) {
                 return Err(Error::BadChunk("the row count does not match the snapshot header"));

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use super::codec::Row;
+use cell_store::codec::Row;
+
 use super::{RowKey, Table};
 use crate::Error;
 
@@ -35,11 +36,11 @@ impl<'a, K: RowKey, V: Row + Clone> Blocks<'a, K, V> {
 mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
+    use cell_store::{Disk, codec};
     use cell_types::{Useq, UserId};
 
     use super::*;
     use crate::row::MailboxBlockKey;
-    use crate::store::{Disk, codec};
     use crate::tests::test_cell::Memory;
 
     static DECODED: AtomicUsize = AtomicUsize::new(0);
@@ -62,7 +63,8 @@ mod tests {
     fn a_block_is_decoded_once_for_all_that_is_in_it() {
         let user = "alice".parse::<UserId>().unwrap().key();
         let keys: Vec<_> = (1..=32).map(|useq| MailboxBlockKey::of(user, Useq::new(useq))).collect();
-        let mut table = Table::<_, Counted>::new(Disk::open(Memory::default().database()).unwrap());
+        let mut table =
+            Table::<_, Counted>::new(Disk::open(Memory::default().database(), &crate::store::schema::SCHEMA).unwrap());
         for key in keys.iter().map(RowKey::to_bytes) {
             let mut bytes = Vec::new();
             codec::encode(key.as_slice(), &Counted, &mut bytes);

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
 
-use super::disk::{Disk, Part};
+use cell_store::disk::{Disk, Part};
+
 use super::key::RowKey;
 use crate::Error;
 

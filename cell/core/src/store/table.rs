@@ -4,14 +4,16 @@ use std::marker::PhantomData;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use super::Disk;
-use super::codec::Row;
-use super::growing::Item;
-use super::key::{KeyBytes, RowKey};
-use super::kind::{Kind, typed, typed_mut};
-use super::layers::{self, Layers};
-use super::slot::{Origin, Peek, Value};
+use cell_store::codec::Row;
+use cell_store::growing::Item;
+use cell_store::kind::{Keys, Kind, typed, typed_mut};
+use cell_store::layers::{self, Layers};
+use cell_store::slot::{Origin, Peek, Value};
+use cell_store::{Disk, Entity, KeyBytes};
+
+use super::key::RowKey;
 use crate::Error;
+use crate::store::key::ChatEntity;
 
 /// Rows by key.
 pub(crate) struct Table<K, V> {
@@ -23,7 +25,18 @@ pub(crate) struct Table<K, V> {
 }
 
 impl<K: RowKey, V: Row + Clone> Table<K, V> {
-    const KIND: &'static Kind = &Kind::of::<K, V>();
+    pub(crate) const KIND: &'static Kind = &Kind::of::<V>(Keys {
+        number: K::KIND,
+        is_due: K::IS_DUE,
+        is_indexed: K::IS_INDEXED,
+        parse: |bytes| K::from_bytes(bytes).map(|key| key.to_bytes()),
+        bounds: |entity| K::bounds(entity).map(|(first, last)| (first.to_bytes(), last.to_bytes())),
+        after: |last| {
+            let at_most = [Entity::user(last.user_at_most()), Entity::conversation(last.conversation_at_most())];
+            let behind = K::bounds(last).map(|(_, end)| end);
+            behind.or_else(|| Some(at_most.into_iter().find_map(K::bounds)?.0)).map(|key| key.to_bytes())
+        },
+    });
 
     pub(crate) fn new(disk: Arc<Disk>) -> Self {
         Self { layers: Layers::new(Self::KIND, disk), scratch: Vec::new(), types: PhantomData }
@@ -99,7 +112,7 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
     }
 
     /// The same if the key has never had a row, and this one stays as it is until it is removed. See
-    /// [`Touch::Transient`](super::Touch::Transient).
+    /// [`Touch::Transient`](cell_store::Touch::Transient).
     pub(crate) fn insert_first(&mut self, key: K, value: V) {
         self.layers.insert(key.to_bytes(), Value::Decoded(Arc::new(value)), Origin::Unused);
     }

@@ -7,14 +7,14 @@ use std::collections::btree_map::Entry;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::sync::Arc;
 
+use cell_store::disk::Part;
+use cell_store::key::hex;
+use cell_store::{Disk, codec};
 use cell_types::ConversationId;
 
 use crate::Error;
 use crate::record::SubscriptionKey;
 use crate::row::{Pending, PendingKey};
-use crate::store::disk::Part;
-use crate::store::key::hex;
-use crate::store::{Disk, codec};
 
 const PREFIX: &[u8] = b"pending/";
 

@@ -1,16 +1,16 @@
 //! Rows and settings that many commands look up.
 
-use crate::row::{BanKey, Catalog};
-use crate::row::{CatalogKey, Cataloged, ChangeKey, Deadline, Expiry, FormerKey, GroupMember};
-use cell_types::{MemberChange, Timestamp};
 use std::sync::Arc;
 
+use cell_store::Entity;
 use cell_types::{ConversationId, ConversationKind, Level, UserId, UserKey};
+use cell_types::{MemberChange, Timestamp};
 
 use super::{Tables, expect_row};
 use crate::Error;
+use crate::row::{BanKey, Catalog, CatalogKey, Cataloged, ChangeKey, Deadline, Expiry, FormerKey, GroupMember};
 use crate::row::{Group, GroupKey, SweepMark, SweepMarkKey, User};
-use crate::store::Entity;
+use crate::store::key::ChatEntity;
 
 impl Tables {
     /// The conversation's group row. `None`, without a lookup, for a direct conversation.

@@ -3,11 +3,11 @@
 mod random;
 mod unreadable;
 
-use crate::tests::changes::*;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cell_store::Entity;
 use cell_types::{ConversationId, Cseq, MessageId, Timestamp};
 
 use super::test_cell::{DAY, START, TestCell, body, direct, user};
@@ -17,7 +17,9 @@ use crate::cold::{
 use crate::record::*;
 use crate::row::MessageBlockKey;
 use crate::scan::{Matcher, PageLimits, ScanResult, Span};
-use crate::store::{Entity, RowKey};
+use crate::store::RowKey;
+use crate::store::key::ChatEntity;
+use crate::tests::changes::*;
 use crate::view::{History, HistoryPage};
 use crate::{Command, Error, Rejection, Reply, State};
 

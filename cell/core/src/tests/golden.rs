@@ -6,15 +6,17 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cell_store::Entity;
+use cell_store::codec::{self, Row};
+use cell_store::key::hex;
+use cell_store::sizes::SizesRow;
 use cell_types::*;
 
 use crate::cell::{Cell, Position};
 use crate::record::*;
 use crate::row::*;
-use crate::store::codec::{self, Row};
-use crate::store::key::hex;
-use crate::store::sizes::SizesRow;
-use crate::store::{Entity, RowKey};
+use crate::store::RowKey;
+use crate::store::key::ChatEntity;
 use crate::stored::*;
 use crate::tests::test_cell::{START, body, direct, position, user};
 use crate::transfer::{CopyProgress, Leftover, Outgoing, RangeDigest, Transfers};
@@ -213,7 +215,7 @@ fn user_rows(lines: &mut Lines) {
         mentions: Default::default(),
     };
     lines.row(MemberKey { user: alice, conversation }, member);
-    lines.row(ActivityKey::new(alice, Useq::new(301)), conversation);
+    lines.row(ActivityKey::new(alice, Useq::new(301)), crate::row::Listed(conversation));
 }
 
 fn conversation_rows(lines: &mut Lines) {

@@ -2,10 +2,11 @@
 
 use std::fmt::Debug;
 
+use cell_store::codec::{self, Row};
+use cell_store::key::hex;
+
 use crate::row::{Ban, BanKey, Erasure, ErasureKey, ProfileKey};
 use crate::store::RowKey;
-use crate::store::codec::{self, Row};
-use crate::store::key::hex;
 use crate::stored::{Profile, ProfileFields};
 use crate::tests::test_cell::{START, body, user};
 

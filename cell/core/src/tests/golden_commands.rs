@@ -1,10 +1,10 @@
 //! Golden vectors of the commands that earlier levels have stored, as this release writes them again.
 
+use cell_store::key::hex;
 use cell_types::{KeyRange, Level};
 
 use super::golden::stored_command;
 use super::test_cell::{START, TestCell};
-use crate::store::key::hex;
 use crate::{Batch, Command, Reply};
 
 const GOLDEN: [&str; 8] = [

@@ -2,12 +2,12 @@
 
 use std::fmt::Debug;
 
+use cell_store::codec::{self, Row};
+use cell_store::key::hex;
 use cell_types::{Cseq, FileInfo, MediaType};
 
 use crate::record::*;
 use crate::row::{Discarded, DiscardedKey, File, FileKey, Held, Holder, HolderKey, MessageBlockKey, Uploading};
-use crate::store::codec::{self, Row};
-use crate::store::key::hex;
 use crate::store::{IndexKey, RowKey};
 use crate::tests::files::{content, reservation, to};
 use crate::tests::test_cell::{START, Sending, TestCell, client, user};

@@ -2,6 +2,8 @@
 
 use std::fmt::Debug;
 
+use cell_store::codec::{self, Row};
+use cell_store::key::hex;
 use cell_types::restore::{RestoreStage, RestoreStep, Revocation};
 use cell_types::*;
 
@@ -9,8 +11,6 @@ use crate::cell::Cell;
 use crate::record::*;
 use crate::restore::Restore;
 use crate::row::Conversation;
-use crate::store::codec::{self, Row};
-use crate::store::key::hex;
 use crate::stored::{Lineage, MailboxKind};
 use crate::tests::test_cell::{START, user};
 use crate::transfer::Transfers;

@@ -205,7 +205,7 @@ fn stored_formats_match_their_golden_vectors() {
         SubscriptionCommand::Acknowledge(key_of("crm"), vec![position]),
         SubscriptionCommand::Discard(key_of("crm"), vec![conversation]),
     ];
-    let hex = crate::store::key::hex;
+    let hex = cell_store::key::hex;
     let record = |command| {
         let batch = crate::Batch { stamp: START, commands: vec![Command::Subscription(command)] };
         assert_eq!(batch.commands[0].level(), Level::SERVER_API);

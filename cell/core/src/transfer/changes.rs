@@ -11,11 +11,10 @@ use std::collections::{BTreeMap, btree_map};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cell_store::key::moves_with;
+use cell_store::{KeyBytes, Touch};
 use cell_types::sim_limits::Limit;
 use cell_types::{Attempt, KeyRange};
-
-use crate::store::Touch;
-use crate::store::key::{KeyBytes, moves_with};
 
 /// The limit of tracked rows. Each takes about a hundred bytes on every replica, and forty more in the leader's digest,
 /// whose table would double soon after this limit. A typical pod has a gibibyte. Beyond the limit, the range changes

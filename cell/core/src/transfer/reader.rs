@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cell_store::Entity;
+use cell_store::disk::{Disk, Part};
+use cell_store::key::moves_with;
 use cell_types::KeyRange;
 
 use super::RangeDigest;
-use crate::store::Entity;
-use crate::store::disk::{Disk, Part};
-use crate::store::key::moves_with;
 use crate::{Error, LogPosition};
 
 /// A row's stored bytes, or a patch against the target's version. A missing value means that the row is deleted.

@@ -150,7 +150,7 @@ impl Machine {
     pub(crate) fn query<T>(&self, query: impl FnOnce(&State) -> Result<T, cell_core::Error>) -> Option<T> {
         match self.read(query) {
             // The replica is intact. A caller that can meet sealed history uses `cell_core::cold::faulted`.
-            Err(error @ cell_core::Error::Sealed(_)) => {
+            Err(error @ cell_core::Error::Elsewhere(_)) => {
                 tracing::error!(%error, "a read was abandoned");
                 None
             }

@@ -6,7 +6,7 @@
 use std::io;
 use std::time::Duration;
 
-use cell_core::{Rewrite, RewrittenFile};
+use cell_core::Rewrite;
 use tokio::time::Instant;
 
 use super::Machine;
@@ -89,7 +89,7 @@ impl StateCopy {
         // Installing a snapshot takes this lock too. Entries are still applied.
         let no_checkpoint = machine.shared.writing.lock().await;
         let rewrite = self.take()?;
-        let finish = move || guarded(|| rewrite.finish().and_then(RewrittenFile::open).map_err(core_error));
+        let finish = move || guarded(|| rewrite.finish().map_err(core_error));
         let file = run_blocking(finish).await?;
         if machine.shared.faults.first().is_some() {
             close(file).await;

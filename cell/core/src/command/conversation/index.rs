@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use cell_store::Error;
 use cell_types::{Body, ConversationId, Cseq, Timestamp, UserId, UserKey};
 
 use super::publish::note_change;
 use crate::content;
 use crate::row::{Changed, GroupDetails, GroupDetailsKey, Mentioned, MentionedKey, Replies, RepliesKey};
-use crate::state::Error;
 use crate::stored::{Amendment, Message};
 use crate::tables::{Tables, expect_row};
 

@@ -6,12 +6,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use cell_store::Error;
 use cell_types::{ConversationId, ConversationKind, Eseq, Level, Timestamp, UserId};
 
 use super::log::{append_event, deliver_newest};
 use crate::effect::Effect;
 use crate::row::{Changed, Conversation, Event, GroupDetailsKey, MentionedKey, Publication};
-use crate::state::Error;
 use crate::stored::{Details, GroupCounts, MailboxKind, Standing};
 use crate::tables::{Tables, expect_row};
 

@@ -1,16 +1,18 @@
 //! Reports a message. The event goes to subscriptions, and members' mailboxes skip it. A copy of the message stays as evidence.
 
-use crate::row::{Catalog, CatalogKey, Deadline, FileKey, MessageBlockKey, ReportKey, StoredReport};
-use crate::store::Entity;
+use std::sync::Arc;
+
+use cell_store::Entity;
 use cell_types::Eseq;
 use cell_types::{ConversationId, Level, Timestamp, UserId};
-use std::sync::Arc;
 
 use super::announce::full_backlog;
 use super::log::{append_event, deliver_newest};
 use crate::record::{Report, Resolve};
+use crate::row::{Catalog, CatalogKey, Deadline, FileKey, MessageBlockKey, ReportKey, StoredReport};
 use crate::row::{Event, EventBlockKey};
 use crate::store::Blocks;
+use crate::store::key::ChatEntity;
 use crate::stored::MailboxKind;
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Rejection, Reply};

@@ -2,6 +2,7 @@
 //! members in other cells.
 
 use crate::row::{Conduct, ConductKey, FileKey};
+use crate::store::key::ChatEntity;
 use crate::stored::Extras;
 use std::sync::Arc;
 
@@ -17,8 +18,7 @@ use crate::command::removal::remove_expired::append_expiring;
 use crate::command::removal::sweep::SURPLUS_STEP;
 use crate::dedupe::{self, Lookup};
 use crate::record::{Actor, Recipient, SendMessage};
-use crate::row::{BodyHash, Conversation, ERASED, Event, GroupKey, MessageBlockKey, NewMessage};
-use crate::row::{Outsider, OutsiderKey};
+use crate::row::{BodyHash, Conversation, ERASED, Event, GroupKey, MessageBlockKey, NewMessage, Outsider, OutsiderKey};
 use crate::stored::{Lineage, MailboxEntry, MailboxKind, Message, MessageFlags};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Rejection, Reply};
@@ -285,7 +285,7 @@ fn store(
     append_expiring(&mut tables.messages, &mut tables.expiries, to, NewMessage(&message, hash), message.expiry())?;
     push_event(tables, id, eseq, Event::Message(cseq))?;
     if entries > tables.cell.settings.dedupe_keep_entries && entries.is_multiple_of(SURPLUS_STEP) {
-        tables.mark_for_sweep(crate::store::Entity::conversation(id))?;
+        tables.mark_for_sweep(cell_store::Entity::conversation(id))?;
     }
     if is_indexed {
         super::index::add(tables, id, &message)?;
@@ -344,7 +344,7 @@ fn body_hash(SendRequest { send, author, .. }: SendRequest<'_>) -> BodyHash {
         hasher.update([0xfe]);
         hasher.update(file.to_bytes());
     }
-    crate::store::key::take(&hasher.finalize()[..16])
+    cell_store::key::take(&hasher.finalize()[..16])
 }
 
 #[cfg(test)]

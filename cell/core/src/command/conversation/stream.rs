@@ -1,5 +1,6 @@
 //! The stored side of a streamed message. Its pieces never enter the log: only its placeholder and its final body do.
 
+use cell_store::Entity;
 use cell_types::{ConversationId, Cseq, Eseq};
 
 use super::amend::record;
@@ -9,7 +10,7 @@ use crate::effect::Effect;
 use crate::record::EndStream;
 use crate::reply::Reply;
 use crate::row::{Catalog, CatalogKey, Changed, GroupDetails, GroupDetailsKey};
-use crate::store::Entity;
+use crate::store::key::ChatEntity;
 use crate::stored::Amendment;
 use crate::tables::Tables;
 

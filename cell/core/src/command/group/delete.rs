@@ -7,6 +7,7 @@
 
 use std::sync::Arc;
 
+use cell_store::Row;
 use cell_types::{ConversationId, Cseq, Eseq, MemberChange, MessageId, UserKey};
 
 use super::broadcast_head::{MEMBERS_MAX, remaining};
@@ -23,7 +24,6 @@ use crate::row::{
     Deletion, Event, EventBlockKey, GroupDetails, GroupDetailsKey, GroupKey, GroupViewKey, HeadBroadcast,
     HeadBroadcastKey, MemberKey, MessageBlockKey, RestrictionsKey,
 };
-use crate::store::Row;
 use crate::stored::{MailboxEntry, MailboxKind};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Reply};

@@ -6,6 +6,7 @@ use super::receipts::{Progress, send_receipts};
 use crate::command::removal::budget::Budget;
 use crate::record::{Acknowledge, DeviceAck};
 use crate::row::{Device, User};
+use crate::store::key::ChatEntity;
 use crate::tables::Tables;
 use crate::{Effect, Error, Reply};
 
@@ -36,7 +37,7 @@ pub(in crate::command) fn acknowledge(
         tables.decisions.push(acked);
         if send_receipts(tables, effects, key, &mut budget)? == Progress::Partial {
             // A new leader would not know of the rest.
-            tables.mark_for_sweep(crate::store::Entity::user(key))?;
+            tables.mark_for_sweep(cell_store::Entity::user(key))?;
             again.push(index);
         }
     }

@@ -9,6 +9,7 @@ use super::withdrawn::remove_body;
 use crate::command::removal::remove_expired::append_expiring;
 use crate::command::removal::sweep::SURPLUS_STEP;
 use crate::row::MailboxBlockKey;
+use crate::store::key::ChatEntity;
 use crate::stored::MailboxEntry;
 use crate::tables::Tables;
 use crate::{Effect, Error};
@@ -34,7 +35,7 @@ pub(in crate::command) fn append(
     }
     user.head = useq;
     if useq.get() - user.floor.get() > entries_max && useq.get().is_multiple_of(SURPLUS_STEP) {
-        tables.mark_for_sweep(crate::store::Entity::user(key))?;
+        tables.mark_for_sweep(cell_store::Entity::user(key))?;
     }
     let at = MailboxBlockKey::of(key, useq);
     let stored = tables.store_long_body(key, useq, &entry);

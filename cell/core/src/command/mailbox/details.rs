@@ -1,16 +1,16 @@
 //! Stores a conversation's details at a member's home, and announces each change with a summary.
 
-use crate::command::user::push::note_streamed;
 use std::sync::Arc;
 
+use cell_store::Error;
 use cell_types::{Eseq, Level, UserId};
 
 use super::append::append;
 use super::delivery::{Delivery, Origin};
 use super::list;
+use crate::command::user::push::note_streamed;
 use crate::effect::Effect;
 use crate::row::{GroupViewKey, KnownDetails, LabelsKey, MemberKey};
-use crate::state::Error;
 use crate::stored::{Details, GroupCounts, Labels, MailboxEntry, MailboxKind};
 use crate::tables::{Tables, expect_row};
 

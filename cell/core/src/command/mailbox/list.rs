@@ -1,10 +1,10 @@
 //! Keeps a conversation's rows in its member's list in step with the member's row.
 
-use cell_types::{ConversationId, Level, Tag, Useq, UserKey};
+use cell_store::Error;
+use cell_types::{Level, Tag, Useq, UserKey};
 
 use crate::command::removal::budget::Budget;
-use crate::row::{ActivityKey, ListedKey, MemberKey};
-use crate::state::Error;
+use crate::row::{ActivityKey, Listed, ListedKey, MemberKey};
 use crate::store::Table;
 use crate::tables::{Tables, expect_row};
 
@@ -12,7 +12,7 @@ use crate::tables::{Tables, expect_row};
 pub(super) fn raise(tables: &mut Tables, at: MemberKey, before: Option<Useq>, newest: Useq) -> Result<(), Error> {
     before.map_or(Ok(()), |before| remove(tables, at, before))?;
     if tables.level() < Level::VIEWS {
-        tables.activity.insert_first(ActivityKey::new(at.user, newest), at.conversation);
+        tables.activity.insert_first(ActivityKey::new(at.user, newest), Listed(at.conversation));
         return Ok(());
     }
     file(tables, at, newest, Table::insert_first)
@@ -21,7 +21,7 @@ pub(super) fn raise(tables: &mut Tables, at: MemberKey, before: Option<Useq>, ne
 /// Lists a conversation that is not listed, with an earlier entry.
 pub(super) fn insert(tables: &mut Tables, at: MemberKey, newest: Useq) -> Result<(), Error> {
     if tables.level() < Level::VIEWS {
-        tables.activity.insert_new(ActivityKey::new(at.user, newest), at.conversation);
+        tables.activity.insert_new(ActivityKey::new(at.user, newest), Listed(at.conversation));
         return Ok(());
     }
     file(tables, at, newest, Table::insert_new)
@@ -73,7 +73,7 @@ pub(in crate::command) fn upgrade(tables: &mut Tables, user: UserKey, budget: &m
             return Ok(false);
         }
         tables.activity.remove(&key);
-        insert(tables, MemberKey { user, conversation: *conversation }, key.newest())?;
+        insert(tables, MemberKey { user, conversation: conversation.0 }, key.newest())?;
     }
     Ok(true)
 }
@@ -82,11 +82,11 @@ fn file(
     tables: &mut Tables,
     at: MemberKey,
     newest: Useq,
-    put: fn(&mut Table<ListedKey, ConversationId>, ListedKey, ConversationId),
+    put: fn(&mut Table<ListedKey, Listed>, ListedKey, Listed),
 ) -> Result<(), Error> {
     let own = tables.own_settings(at, &*expect_row(tables.members.get(&at)?, "member")?)?;
     let member = expect_row(tables.members.get_mut(&at)?, "member")?;
     member.listing.place = Some((member.partition(at.conversation, &own), newest));
-    member.listing.keys(at.user).for_each(|key| put(&mut tables.listed, key, at.conversation));
+    member.listing.keys(at.user).for_each(|key| put(&mut tables.listed, key, Listed(at.conversation)));
     Ok(())
 }

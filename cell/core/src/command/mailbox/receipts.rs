@@ -6,7 +6,7 @@ use cell_types::{ConversationId, ConversationKind, Cseq, Level, Useq, UserId, Us
 
 use super::watermark::{Watermark, deliver_watermark};
 use crate::command::removal::budget::Budget;
-use crate::row::{DeliveredReceiptKey, MailboxBlockKey, MemberKey, PendingReceipt};
+use crate::row::{DeliveredReceiptKey, MailboxBlock, MailboxBlockKey, MemberKey, PendingReceipt};
 use crate::stored::Lineage;
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error};
@@ -80,7 +80,7 @@ fn newest_from_others(
         budget.charge(block.content_len());
         let last = MailboxBlockKey::end_of(next).min(upto);
         for useq in (next.get()..=last.get()).map(Useq::new) {
-            if let Some((conversation, message)) = expect_row(block.message(useq), "mailbox")?
+            if let Some((conversation, message)) = expect_row(MailboxBlock::peek(&block, useq), "mailbox")?
                 && conversation.kind() == ConversationKind::Direct
                 && message.sender != id.as_str()
                 // The sender of a system message need not be a member, and would then never accept the receipt.

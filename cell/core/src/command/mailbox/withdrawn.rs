@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cell_store::Row;
 use cell_types::ConversationId;
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{Cseq, Level, Useq, UserKey};
@@ -9,7 +10,8 @@ use cell_types::{Cseq, Level, Useq, UserKey};
 use crate::Error;
 use crate::command::removal::budget::Budget;
 use crate::row::{MailboxBlockKey, MemberKey, Scrub, User, Withdrawn};
-use crate::store::{Blocks, Row};
+use crate::store::Blocks;
+use crate::store::key::ChatEntity;
 use crate::stored::{Amendment, MailboxKind, Message};
 use crate::tables::{Tables, expect_row};
 
@@ -139,7 +141,7 @@ pub(in crate::command) fn withdraw(
         member.details.iter_mut().for_each(|known| known.is_unannounced |= known.standing.is_large);
     }
     let level = tables.level();
-    tables.mark_for_sweep(crate::store::Entity::user(at.user))?;
+    tables.mark_for_sweep(cell_store::Entity::user(at.user))?;
     let user = expect_row(tables.users.get_mut(&at.user)?, "user")?;
     user.withdrawn.push((at.conversation, cseq, withdrawn));
     // A scrub reads the whole mailbox. Letting the list grow in proportion amortizes that to a few rows per deletion.

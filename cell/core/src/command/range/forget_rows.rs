@@ -1,9 +1,9 @@
 //! Removes, in batches, the leftover rows of a range that moved away or whose move was aborted.
 
+use cell_store::Entity;
 use cell_types::planted::{Planted, is_planted};
 
 use crate::record::ForgetRows;
-use crate::store::Entity;
 use crate::tables::Tables;
 use crate::transfer::Leftover;
 use crate::{Effect, Error, Rejection, Reply};

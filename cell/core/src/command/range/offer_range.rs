@@ -1,12 +1,12 @@
 //! The target's side of a move: accepts the offer, stages the rows, and then installs or refuses the range.
 
+use cell_store::key::moves_with;
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{CellName, Claim, ConversationId, Useq, UserKey};
 
 use crate::record::{InstallRange, OfferRange, RefuseRange, StageRows};
 use crate::row::{BucketKey, PendingKey, PushKey};
 use crate::store::RowKey;
-use crate::store::key::moves_with;
 use crate::tables::Tables;
 use crate::transfer::{CopyProgress, Incoming, RangeDigest, TRANSFERS_MAX, restore};
 use crate::{Effect, Error, Rejection, Reply};

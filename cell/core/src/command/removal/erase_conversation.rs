@@ -14,8 +14,10 @@ use crate::command::mailbox::fan_out::adds_to_backlog;
 use crate::command::user::member_settings::{change, sync};
 use crate::record::{Actor, ChangeMembers, EraseConversation, ErasedUpto};
 use crate::reply::Erased;
-use crate::row::{ChangeKey, MentionedKey, OutsiderKey, RequestsKey};
-use crate::row::{Erasing, GroupKey, MemberSettingsKey, MessageBlock, MessageBlockKey};
+use crate::row::{
+    ChangeKey, Erasing, GroupKey, MemberSettingsKey, MentionedKey, MessageBlock, MessageBlockKey, OutsiderKey,
+    RequestsKey,
+};
 use crate::stored::{Amendment, Message};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, HiddenMessages, Rejection, Reply};

@@ -9,10 +9,9 @@ use crate::command::user::account::set_profile;
 use crate::fences::Fence;
 use crate::record::{EraseUser, FenceUser, ForgetConversation};
 use crate::row::{
-    DeliveredReceiptKey, GroupViewKey, MailboxBlockKey, Member, MemberKey, OwnReadKey, OwnRequestsKey, PushKey,
-    SettingsView, SettingsViewKey,
+    DeliveredReceiptKey, Erasure, ErasureKey, GroupViewKey, MailboxBlockKey, Member, MemberKey, OwnReadKey,
+    OwnRequestsKey, PushKey, SettingsView, SettingsViewKey,
 };
-use crate::row::{Erasure, ErasureKey};
 use crate::stored::ProfileFields;
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Reply};

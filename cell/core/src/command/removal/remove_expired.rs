@@ -1,18 +1,20 @@
 //! Removes expired bodies from conversations and mailboxes. Reads already hide a body from the moment when it expires.
 
-use crate::command::conversation::report;
-use crate::command::conversation::restrict::end_silences;
-use crate::effect::Effect;
-use crate::row::{Deadline, ReportKey};
 use std::sync::Arc;
 
+use cell_store::{Item, Row};
 use cell_types::Timestamp;
 
 use super::budget::Budget;
+use crate::command::conversation::report;
+use crate::command::conversation::restrict::end_silences;
 use crate::command::mailbox::withdrawn::remove_body;
+use crate::effect::Effect;
 use crate::long_bodies::is_external;
+use crate::row::{Deadline, ReportKey};
 use crate::row::{Expiring, Expiry, ExpiryKey, MailboxBlockKey, MessageBlockKey};
-use crate::store::{Item, Row, RowKey, Table};
+use crate::store::key::ChatEntity;
+use crate::store::{RowKey, Table};
 use crate::tables::{Tables, expect_row};
 use crate::{Error, Reply, State};
 

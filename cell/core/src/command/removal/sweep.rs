@@ -1,6 +1,7 @@
 //! Background maintenance as an explicit, bounded command. It walks the entities in key order, in batches.
 
 use bytes::Bytes;
+use cell_store::Entity;
 use cell_types::KeyRange;
 
 use super::budget::Budget;
@@ -10,7 +11,7 @@ use super::upgrade;
 use crate::command::file::sweep_files;
 use crate::record::Sweep;
 use crate::row::SweepMarkKey;
-use crate::store::Entity;
+use crate::store::key::ChatEntity;
 use crate::tables::Tables;
 use crate::{Effect, Error, Reply};
 

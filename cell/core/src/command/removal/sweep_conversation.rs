@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cell_store::Row;
 use cell_types::{ConversationId, Cseq, UserId};
 
 use super::budget::Budget;
 use super::sweep_mids::sweep_mids;
 use super::sweep_retention::sweep_retention;
 use crate::row::{Conversation, MessageBlock, MessageBlockKey};
-use crate::store::Row;
 use crate::stored::Message;
 use crate::tables::{Tables, expect_row};
 use crate::{Error, dedupe};

@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
+use cell_store::Row;
 use cell_types::{ConversationId, Level};
 
 use super::budget::Budget;
 use super::sweep_conversation::block_with;
 use crate::Error;
 use crate::row::{Conversation, MessageBlockKey};
-use crate::store::Row;
 use crate::tables::{Tables, expect_row};
 
 /// Works in whole blocks, so that each is rewritten once. False if the budget did not suffice.
@@ -51,11 +51,12 @@ pub(super) fn sweep_mids(
 
 #[cfg(test)]
 mod tests {
+    use cell_store::codec;
     use cell_types::{Cseq, MessageId};
 
     use super::*;
     use crate::record::*;
-    use crate::store::{RowKey, codec};
+    use crate::store::RowKey;
     use crate::stored::{Lineage, Setting};
     use crate::tests::import::batch;
     use crate::tests::test_cell::*;
@@ -159,7 +160,7 @@ mod tests {
         let row = Conversation { mids_removed: Cseq::new(300), ..Conversation::of_group(Lineage::FIRST) };
         let (key, mut bytes) = (RowKey::to_bytes(&direct("alice", "bob")), Vec::new());
         codec::encode(key.as_slice(), &row, &mut bytes);
-        assert_eq!(crate::store::key::hex(&bytes[..bytes.len() - 4]), "0500000000000100000000000000000000000000ac02");
+        assert_eq!(cell_store::key::hex(&bytes[..bytes.len() - 4]), "0500000000000100000000000000000000000000ac02");
         assert_eq!(codec::decode::<Conversation>(key.as_slice(), &bytes).unwrap(), row);
     }
 }

@@ -1,12 +1,12 @@
 //! Retention: removes a conversation's oldest messages, in whole blocks, together with their events.
 
+use cell_store::Row;
 use cell_types::{ConversationId, Eseq};
 
 use super::budget::Budget;
 use crate::Error;
 use crate::command::conversation::index::remove_replies;
 use crate::row::{Conversation, EventBlockKey, Floor, MessageBlockKey};
-use crate::store::Row;
 use crate::tables::{Tables, expect_row};
 
 /// False if the budget did not suffice.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use cell_store::Row;
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{Timestamp, Useq, UserKey};
 
@@ -10,7 +11,6 @@ use super::budget::Budget;
 use crate::command::mailbox::receipts::send_receipts;
 use crate::command::mailbox::withdrawn::{remove_body, scrub};
 use crate::row::{MailboxBlockKey, User};
-use crate::store::Row;
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error};
 

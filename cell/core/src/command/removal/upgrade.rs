@@ -1,5 +1,6 @@
 //! The sweep's step for rows from before level 7: builds their indexes, and publishes their details.
 
+use cell_store::{Error, Row};
 use cell_types::{ConversationId, ConversationKind, Eseq, Level, UserKey};
 
 use super::budget::Budget;
@@ -11,8 +12,6 @@ use crate::command::mailbox::list;
 use crate::command::restore::fork::fork;
 use crate::effect::Effect;
 use crate::row::{Changed, HeadBroadcastKey};
-use crate::state::Error;
-use crate::store::Row;
 use crate::tables::{Tables, expect_row};
 
 /// False if the budget did not suffice.

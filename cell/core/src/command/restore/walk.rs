@@ -4,6 +4,7 @@
 //! its position, and ordinary delivery rewinds or refills it. The sweep treats everything that no resync has reached as
 //! lost.
 
+use cell_store::Entity;
 use cell_types::planted::{Planted, is_planted};
 use cell_types::restore::RestoreStage;
 use cell_types::{ConversationId, ConversationKind, Cseq, Era, Eseq, KeyRange, Level, Timestamp, UserKey};
@@ -17,7 +18,8 @@ use crate::command::user::member_settings;
 use crate::hidden::HiddenMessages;
 use crate::restore::Restore;
 use crate::row::{MemberKey, MemberSettingsKey, SettingsViewKey};
-use crate::store::{Entity, RowKey};
+use crate::store::RowKey;
+use crate::store::key::ChatEntity;
 use crate::stored::Lineage;
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Reply};
@@ -143,7 +145,7 @@ fn sweep(tables: &mut Tables, effects: &mut Vec<Effect>, restore: &Restore, user
     Ok(views.len() + members.len())
 }
 
-fn keys_of<K: RowKey, V: crate::store::Row + Clone>(
+fn keys_of<K: RowKey, V: cell_store::Row + Clone>(
     table: &crate::store::Table<K, V>,
     entity: Entity,
 ) -> Result<Vec<K>, Error> {

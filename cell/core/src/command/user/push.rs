@@ -7,8 +7,7 @@ use cell_types::UserId;
 use cell_types::{DeviceId, PushRegistration, Useq, UserKey};
 
 use crate::record::{RegisterPush, ReplayPushes, SettlePushes};
-use crate::row::{PushKey, Pushes};
-use crate::row::{PushOwner, PushOwnerKey};
+use crate::row::{PushKey, PushOwner, PushOwnerKey, Pushes};
 use crate::stored::{DeadPush, PushDevice};
 use crate::tables::Tables;
 use crate::{Effect, Error, Rejection, Reply};

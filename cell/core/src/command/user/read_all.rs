@@ -1,5 +1,6 @@
 //! Reads all of a user's conversations at the user's home. Their homes learn of it through the backlog.
 
+use cell_store::Error;
 use cell_types::{ListFilter, Timestamp, Useq, UserId};
 
 use super::arrange::unmark;
@@ -11,7 +12,6 @@ use crate::effect::Effect;
 use crate::record::ReadAll;
 use crate::reply::Reply;
 use crate::row::{MemberKey, OwnReadKey, PendingReceipt};
-use crate::state::Error;
 use crate::stored::Lineage;
 use crate::tables::{Tables, expect_row};
 

@@ -1,9 +1,11 @@
 //! Reads the pending read watermarks.
 
+use cell_store::Error;
+
 use super::{PendingDelivery, PendingKind};
 use crate::record::DeliveryKind;
 use crate::row::{HeadBroadcastKey, MemberKey, OutboxKey, OwnReadKey, ReadReceiptKey};
-use crate::state::{Error, State};
+use crate::state::State;
 use crate::stored::Lineage;
 use crate::tables::expect_row;
 

@@ -2,18 +2,18 @@
 
 use std::collections::BTreeMap;
 
+use cell_store::{Checkpoint, codec};
 use cell_types::{ConversationId, KeyRange, PlacementKey, UserKey};
 use proptest::prelude::*;
 
 use super::*;
 use crate::row::MentionedKey;
-use crate::store::{Checkpoint, codec};
 use crate::tests::test_cell::Memory;
 
 /// A row that may be long or short.
 #[derive(Clone, serde::Serialize, serde::Deserialize)]
 struct List(Vec<u8>);
-codec::postcard_row!(List, "list", items: 0);
+cell_store::postcard_row!(List, "list", items: 0);
 
 struct Fixture {
     table: Table<MentionedKey, List>,
@@ -38,17 +38,14 @@ fn encoded(n: u8, value: usize) -> Vec<u8> {
 
 impl Fixture {
     fn new() -> Self {
-        let disk = Disk::open(Memory::default().database()).unwrap();
+        let disk = Disk::open(Memory::default().database(), &crate::store::schema::SCHEMA).unwrap();
         Self { table: Table::new(Arc::clone(&disk)), disk, in_progress: None }
     }
 
     fn begin(&mut self) {
         self.end();
-        let indexed = Box::new(std::iter::empty());
-        let mut cell = crate::cell::Cell::default();
-        cell.settings.level = cell_types::Level::NEWEST;
-        let own = (cell, Default::default(), Default::default());
-        let mut checkpoint = Checkpoint::new(Arc::clone(&self.disk), own, indexed);
+        let own = Box::new(std::iter::empty());
+        let mut checkpoint = Checkpoint::new(Arc::clone(&self.disk), cell_types::Level::NEWEST, own);
         checkpoint.add(self.table.layers.freeze());
         self.in_progress = Some(checkpoint);
     }

@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cell_core::record::{Actor, Change, *};
-use cell_core::state::RewrittenFile;
 use cell_core::view::HistoryPage;
 use cell_core::{Batch, Command, LogPosition, Reply, State};
 use cell_types::*;
@@ -173,7 +172,7 @@ impl Replica {
         let path = self.path.with_extension("new");
         let mut rewrite = self.state.begin_rewrite(database(&path)).expect("no checkpoint is under way");
         while !rewrite.step(16 << 20).expect("a step") {}
-        let file = RewrittenFile::open(rewrite.finish().expect("a complete copy")).expect("a state");
+        let file = rewrite.finish().expect("a complete copy");
         std::fs::rename(path, &self.path).expect("a rename");
         drop(self.state.switch_file(file).expect("the same checkpoint"));
     }

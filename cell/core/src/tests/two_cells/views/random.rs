@@ -191,7 +191,7 @@ proptest! {
         let (before, after) = new.split_at(new.len() * 3 / 4);
         perform(&mut two, before);
         if moving.len() % 2 == 1 {
-            two.move_range(&super::super::halves()[0], 0, |two| perform(two, &moving));
+            two.move_range(&crate::tests::two_cells::halves()[0], 0, |two| perform(two, &moving));
             two.forget_all(0);
         }
         perform(&mut two, after);
