@@ -1,55 +1,35 @@
-// Builds the scripts of the page that `cell` serves into `cell/web/embedded/`, which is checked in: nobody needs Node.js to build a cell.
+// Builds the scripts and the style sheet of the page that `cell` serves. They are checked in, so that building a cell needs no Node.js.
 //
-// `--check` writes nothing: it fails when `embedded/` is not what this would make of `src/`.
-import { existsSync } from "node:fs";
-import { mkdir, mkdtemp, readdir, readFile, rename, rm } from "node:fs/promises";
+// `--check` writes nothing: it fails when they are not what this would make of `src/`.
+import { readdir, readFile, rename, writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { build } from "esbuild";
 
-process.chdir(import.meta.dirname);
-const FOLDER = "../../cell/web/embedded";
+const OUTPUTS = { "main.tsx": "embedded/page.js", "worker.ts": "embedded/worker.js", "page.css": "page/public/page.css" };
 
-/** The same files for the same sources, wherever this runs. */
-async function buildPage(outdir) {
-  await build({
-    absWorkingDir: import.meta.dirname,
-    entryPoints: { page: "src/main.ts", worker: "src/worker.ts" },
-    outdir,
-    bundle: true,
-    minify: true,
-    format: "esm",
-    target: "es2022",
-    legalComments: "none",
-  });
+/** The licences of the libraries in a bundle, which require their notices in every copy. Each distinct text appears once. */
+async function noticesOf({ outputs }) {
+  const inputs = Object.entries(Object.values(outputs)[0].inputs).filter(([, { bytesInOutput }]) => bytesInOutput > 0);
+  const folders = new Set(inputs.flatMap(([path]) => /^.*node_modules\/[^/]+/.exec(path) ?? []).map((folder) => join(import.meta.dirname, folder)));
+  const texts = new Set();
+  for (const folder of folders) texts.add(await readFile(join(folder, (await readdir(folder)).find((name) => /^license/i.test(name))), "utf8"));
+  return [...texts].map((text) => `/*\n${text}*/\n`).join("");
 }
 
-async function isSame(one, other) {
-  const names = (await readdir(one)).sort();
-  if (names.join() !== (await readdir(other)).sort().join()) return false;
-  const pairs = await Promise.all(names.map((name) => Promise.all([one, other].map((folder) => readFile(`${folder}/${name}`)))));
-  return pairs.every(([a, b]) => a.equals(b));
-}
-
-/** File by file: who reads the folder meanwhile finds each of them, the old one or the new one. */
-async function replace(folder, built) {
-  await mkdir(folder, { recursive: true });
-  const names = await readdir(built);
-  for (const name of names) await rename(`${built}/${name}`, `${folder}/${name}`);
-  for (const name of await readdir(folder)) if (!names.includes(name)) await rm(`${folder}/${name}`, { recursive: true });
-}
-
-// Beside its target, as files can be renamed only within one file system.
-const built = await mkdtemp("../../cell/web/.build-");
-try {
-  await buildPage(built);
+for (const [source, output] of Object.entries(OUTPUTS)) {
+  const path = join(import.meta.dirname, "../../cell/web", output);
+  // The same bytes for the same sources, wherever this runs.
+  const options = { absWorkingDir: import.meta.dirname, bundle: true, minify: true, format: "esm", target: "es2022", legalComments: "none", write: false, metafile: true };
+  const { outputFiles, metafile } = await build({ ...options, entryPoints: [`src/${source}`] });
+  const contents = Buffer.from(outputFiles[0].text + (await noticesOf(metafile)));
+  // A new modification time would make Cargo rebuild the server.
+  if ((await readFile(path)).equals(contents)) continue;
   if (process.argv.includes("--check")) {
-    if (!(await isSame(built, FOLDER))) {
-      console.error(`cell/web/embedded/ is not what build.mjs makes of apps/web/src/: run \`npm run build\``);
-      process.exitCode = 1;
-    }
+    console.error(`cell/web/${output} is not what build.mjs makes of apps/web/src/: run \`npm run build\``);
+    process.exitCode = 1;
   } else {
-    // New modification times would make Cargo rebuild the server.
-    if (!existsSync(FOLDER) || !(await isSame(built, FOLDER))) await replace(FOLDER, built);
+    // A build that reads the file meanwhile finds the old one or the new one.
+    await writeFile(`${path}.new`, contents);
+    await rename(`${path}.new`, path);
   }
-} finally {
-  await rm(built, { recursive: true, force: true });
 }

@@ -1,6 +1,6 @@
 /** What a moderator can change. Each action asks for confirmation, and reports its result beside its button. */
-import { h } from "../../web/src/dom.ts";
 import { type Api, type Message, path } from "./api.ts";
+import { h } from "./dom.ts";
 import { button, type Child, failure, quoted } from "./view.ts";
 
 const HOUR_MS = 3_600_000;

@@ -1,5 +1,5 @@
 /** Each cell's load and fullness, as bars that can be compared down a column. */
-import { h } from "../../web/src/dom.ts";
+import { h } from "./dom.ts";
 import { amount, badge, row, size, table, type View } from "./view.ts";
 
 /** From this fraction on, a volume's bar is red. */

@@ -1,7 +1,7 @@
 /** Lists of conversations, and one conversation with its messages and members. */
-import { h } from "../../web/src/dom.ts";
 import { actionBar, deleteMessage, liftSilence, silence } from "./actions.ts";
 import { type Api, type Message, path } from "./api.ts";
+import { h } from "./dom.ts";
 import { messageView } from "./message.ts";
 import { PAGE_LEN, paged } from "./paged.ts";
 import { address, amount, type Child, conversationLink, facts, json, quoted, row, section, table, userLink, type View } from "./view.ts";

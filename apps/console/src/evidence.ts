@@ -1,7 +1,7 @@
 /** A report's files. A request for one needs the key, so the page fetches the bytes and shows them through blob URLs. */
 import { fileName, isImageType } from "../../../sdk/typescript/ui/body.ts";
-import { h } from "../../web/src/dom.ts";
 import { path } from "./api.ts";
+import { h } from "./dom.ts";
 import { button, type Context, failure, quoted, size } from "./view.ts";
 
 /** A larger picture is only offered as a download. */

@@ -1,7 +1,7 @@
 /** Finds a user by ID, or conversations by ID, group key or tag. */
-import { h } from "../../web/src/dom.ts";
 import { type Api, path } from "./api.ts";
 import { conversationList, conversationView } from "./conversation.ts";
+import { h } from "./dom.ts";
 import { userView } from "./users.ts";
 import { address, type Child, failure, type View } from "./view.ts";
 

@@ -1,8 +1,8 @@
 /** The console: signs in, and shows the view that the URL's fragment names. */
-import { h } from "../../web/src/dom.ts";
 import { Api } from "./api.ts";
 import { cells } from "./cells.ts";
 import { conversation } from "./conversation.ts";
+import { h } from "./dom.ts";
 import { find } from "./find.ts";
 import { reports } from "./reports.ts";
 import { signInForm } from "./sign-in.ts";

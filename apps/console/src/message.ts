@@ -1,7 +1,7 @@
 /** A message as text. Nothing in it becomes markup or a link. */
 import { bodyText } from "../../../sdk/typescript/client/bodies.ts";
-import { h } from "../../web/src/dom.ts";
 import type { Message } from "./api.ts";
+import { h } from "./dom.ts";
 import { badge, type Child, json, time, userLink } from "./view.ts";
 
 export function messageView({ from, ts, cseq, body, rev, system, lost }: Message, ...children: Child[]): HTMLElement {

@@ -1,5 +1,5 @@
 /** A list that the API returns in pages. */
-import { h } from "../../web/src/dom.ts";
+import { h } from "./dom.ts";
 import { button, empty, failure } from "./view.ts";
 
 export const PAGE_LEN = 50;

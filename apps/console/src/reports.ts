@@ -1,7 +1,7 @@
 /** Open and resolved reports, each with the message as it was when it was reported. */
-import { h } from "../../web/src/dom.ts";
 import { actionBar, ban, deleteMessage, resolve, silence } from "./actions.ts";
 import type { Message } from "./api.ts";
+import { h } from "./dom.ts";
 import { type Evidence, evidenceView } from "./evidence.ts";
 import { messageView } from "./message.ts";
 import { PAGE_LEN, paged } from "./paged.ts";

@@ -1,6 +1,6 @@
 /** Asks for an API key, and checks it with the server. */
-import { h } from "../../web/src/dom.ts";
 import { Api, Failure } from "./api.ts";
+import { h } from "./dom.ts";
 import { failure } from "./view.ts";
 
 export function signInForm(onKey: (key: string) => void, notice?: string): HTMLElement {

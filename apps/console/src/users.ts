@@ -1,8 +1,8 @@
 /** One user, and the list of bans. */
-import { h } from "../../web/src/dom.ts";
 import { actionBar, ban, liftBan } from "./actions.ts";
 import { type Api, path } from "./api.ts";
 import { conversationList } from "./conversation.ts";
+import { h } from "./dom.ts";
 import { PAGE_LEN, paged } from "./paged.ts";
 import { type Child, facts, failure, json, quoted, row, section, table, time, userLink, type View } from "./view.ts";
 

@@ -1,6 +1,6 @@
 /** What every view gets, the links between views, and the elements that they share. */
-import { h } from "../../web/src/dom.ts";
 import type { Api } from "./api.ts";
+import { h } from "./dom.ts";
 
 export interface Context {
   readonly api: Api;

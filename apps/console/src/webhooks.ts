@@ -1,5 +1,5 @@
 /** The backlog of each subscription. */
-import { h } from "../../web/src/dom.ts";
+import { h } from "./dom.ts";
 import { amount, badge, empty, quoted, row, table, type View } from "./view.ts";
 
 interface Subscription {

@@ -1,55 +1,66 @@
 /**
- * Remembers which sign-ins the server has accepted in this browser. Only those open a user's chats without a connection, because anyone
- * can put a name or a forged token into the address.
+ * Remembers the sign-ins of this browser. Only one that the server has accepted opens a user's chats without a connection, because anyone
+ * can put a name or a forged token into the address. One that a sign-out has ended opens nothing again, although the browser's history
+ * and its restored tabs still have the token.
  */
 import { read, userKey, write } from "./storage.ts";
 
 /** One for each tab that can be open. */
-const PROOFS_MAX = 16;
-/** In the tab's own storage: the proof with which this tab was admitted. */
-const ADMITTED = "admitted";
+const ACCEPTED_MAX = 16;
+/** Unexpired tokens of one browser. The oldest are forgotten first. */
+const REMEMBERED_MAX = 2_000;
+/** It outlasts a sign-out, and names no user. */
+const WITHDRAWN_KEY = "withdrawn sign-ins";
 
 export class Admission {
   readonly #key: string;
-  readonly #tabKey: string;
+  readonly #seenKey: string;
   readonly #proof: string;
 
-  /** `proof` identifies a sign-in, and must not be enough to repeat it. */
+  /** `proof` identifies a sign-in, and must not be enough to repeat it. That of a token starts with its `exp`. */
   constructor(user: string, proof: string) {
     this.#key = userKey("sign-ins", user);
-    this.#tabKey = userKey(ADMITTED, user);
+    this.#seenKey = userKey("links", user);
     this.#proof = proof;
   }
 
   get isAccepted(): boolean {
-    return this.#accepted().includes(this.#proof);
+    return proofs(this.#key).includes(this.#proof);
   }
 
-  /** The user signed out while this tab was closed or discarded. Browsers restore such a tab with its token. */
   get isWithdrawn(): boolean {
-    return read("session", this.#tabKey) === this.#proof && !this.isAccepted;
+    return proofs(WITHDRAWN_KEY).includes(this.#proof);
+  }
+
+  /** The token was in the address, so it is in the browser's history, whether or not the server gets to see it. */
+  remember(): void {
+    keep(this.#seenKey, [this.#proof]);
   }
 
   accept(): void {
-    const proofs = [...this.#others(), this.#proof].slice(-PROOFS_MAX);
-    if (write("local", this.#key, proofs.join("\n"))) write("session", this.#tabKey, this.#proof);
+    write("local", this.#key, [...this.#others(), this.#proof].slice(-ACCEPTED_MAX).join("\n"));
   }
 
   refuse(): void {
     write("local", this.#key, this.#others().join("\n") || undefined);
-    this.reset();
   }
 
-  /** The tab starts a new sign-in, which no earlier sign-out concerns. */
-  reset(): void {
-    write("session", this.#tabKey, undefined);
-  }
-
-  #accepted(): string[] {
-    return read("local", this.#key)?.split("\n") ?? [];
+  /** Ends every token with which this browser has signed the user in. */
+  withdrawAll(): void {
+    keep(WITHDRAWN_KEY, [...proofs(this.#seenKey), ...proofs(this.#key)].filter((proof) => /^(\d|undefined)/.test(proof)));
   }
 
   #others(): string[] {
-    return this.#accepted().filter((proof) => proof !== this.#proof);
+    return proofs(this.#key).filter((proof) => proof !== this.#proof);
   }
+}
+
+function proofs(key: string): string[] {
+  return read("local", key)?.split("\n") ?? [];
+}
+
+/** An expired token needs no record. */
+function keep(key: string, added: readonly string[]): void {
+  const unexpired = [...new Set([...proofs(key), ...added])].filter((proof) => !(parseFloat(proof) * 1_000 < Date.now()));
+  write("local", key, unexpired.slice(-REMEMBERED_MAX).join("\n") || undefined);
 }

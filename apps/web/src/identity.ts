@@ -40,11 +40,12 @@ export function identify(): Identity | undefined {
   const { sub, exp } = claimsOf(token);
   if (!sub) return undefined;
   const admission = new Admission(sub, `${exp} ${token.slice(-PROOF_LEN)}`);
-  if (given) admission.reset();
-  if (!admission.isWithdrawn) return identity(sub, false, admission, async () => unexpired(token, exp));
-  write("session", TOKEN_KEY, undefined);
-  admission.reset();
-  return undefined;
+  if (admission.isWithdrawn) {
+    write("session", TOKEN_KEY, undefined);
+    return undefined;
+  }
+  admission.remember();
+  return identity(sub, false, admission, async () => unexpired(token, exp));
 }
 
 /** Nothing but signing in again helps. */

@@ -4,9 +4,9 @@ type Area = "local" | "session";
 
 /** In the tab's own storage: reloading keeps the user signed in, and closing the tab does not. */
 export const TOKEN_KEY = "token";
-export const RECENT_EMOJI_KEY = "recent emoji";
 
-const USER_KINDS = ["token", "admitted", "sign-ins", "profiles"] as const;
+/** Only release 0.3.0 wrote the last two. */
+const USER_KINDS = ["token", "sign-ins", "links", "admitted", "profiles"] as const;
 
 /** Requests that end after a sign-out must not store anything again. */
 let isSealed = false;
@@ -14,10 +14,6 @@ let isSealed = false;
 /** Clusters under different paths of one origin have different users. */
 export function userKey(kind: (typeof USER_KINDS)[number], user: string): string {
   return `${kind} ${location.pathname} ${user}`;
-}
-
-export function draftKey(user: string | undefined, place: string): string {
-  return `draft ${JSON.stringify([user, place])}`;
 }
 
 export function read(area: Area, key: string): string | undefined {
@@ -41,22 +37,12 @@ export function write(area: Area, key: string, value: string | undefined): boole
   }
 }
 
-/** Removes the user's keys. This page stores nothing afterwards. */
+/** Removes the keys of the user's sign-in. This page stores nothing afterwards. */
 export function forgetUser(user: string): void {
   isSealed = true;
-  const drafts = draftKey(user, "").slice(0, -'""]'.length);
-  for (const key of [RECENT_EMOJI_KEY, ...localKeys().filter((key) => key.startsWith(drafts))]) write("local", key, undefined);
   for (const kind of USER_KINDS) {
     write("local", userKey(kind, user), undefined);
     write("session", userKey(kind, user), undefined);
   }
   write("session", TOKEN_KEY, undefined);
-}
-
-function localKeys(): string[] {
-  try {
-    return Object.keys(localStorage);
-  } catch {
-    return [];
-  }
 }

@@ -7,7 +7,7 @@ import { after, before, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 import type axeCore from "axe-core";
 import { build } from "esbuild";
-import { type Browser, type BrowserContext, type BrowserContextOptions, chromium, type Locator, type Page } from "playwright-core";
+import { type Browser, type BrowserContext, type BrowserContextOptions, chromium, firefox, type Locator, type Page } from "playwright-core";
 import { address, skip } from "../../../sdk/typescript/tests/cluster.ts";
 
 const ACTION_TIME_MAX_MS = 15_000;
@@ -20,10 +20,17 @@ let server = "";
 
 if (!skip) {
   before(async () => {
-    const executablePath = execFileSync("sh", ["-c", "command -v chromium"], { encoding: "utf8" }).trim();
-    [browser, server] = await Promise.all([chromium.launch({ executablePath, args: ARGS }), address()]);
+    [browser, server] = await Promise.all([launch(), address()]);
   });
   after(() => browser?.close());
+}
+
+function launch(): Promise<Browser> {
+  const find = (command: string): string => execFileSync("sh", ["-c", command], { encoding: "utf8" }).trim();
+  if (process.env["TEST_BROWSER"] !== "firefox") return chromium.launch({ executablePath: find("command -v chromium"), args: ARGS });
+  // This channel drives an ordinary Firefox over WebDriver BiDi. Without a display, Firefox assumes that nothing can hover.
+  const firefoxUserPrefs = { "media.navigator.streams.fake": true, "ui.primaryPointerCapabilities": 6, "ui.allPointerCapabilities": 6 };
+  return firefox.launch({ channel: "moz-firefox", executablePath: find("command -v firefox-esr || command -v firefox"), firefoxUserPrefs });
 }
 
 export interface Opening extends BrowserContextOptions {
@@ -64,11 +71,12 @@ export async function open(t: TestContext, path: string, { at = server, isCutOff
 async function serveFromDisk(context: BrowserContext): Promise<void> {
   // Tests run from `node_modules/.cache/tests-…`.
   const source = (path: string) => fileURLToPath(new URL(`../../../${path}`, import.meta.url));
-  for (const [name, entry] of Object.entries({ page: "main", worker: "worker" })) {
-    const { outputFiles } = await build({ entryPoints: [source(`apps/web/src/${entry}.ts`)], bundle: true, format: "esm", write: false });
-    await context.route(`**/${name}.js`, (route) => route.fulfill({ contentType: "text/javascript", body: outputFiles[0]!.text }));
+  // React's warnings fail a test, but its development build is too slow to be measured.
+  const minify = process.env["PAGE_FROM_DISK"] === "production";
+  for (const [name, entry] of Object.entries({ "page.js": "main.tsx", "worker.js": "worker.ts", "page.css": "page.css" })) {
+    const { outputFiles } = await build({ entryPoints: [source(`apps/web/src/${entry}`)], bundle: true, format: "esm", minify, write: false });
+    await context.route(`**/${name}`, (route) => route.fulfill({ contentType: name.endsWith("css") ? "text/css" : "text/javascript", body: outputFiles[0]!.text }));
   }
-  await context.route("**/page.css", (route) => route.fulfill({ path: source("cell/web/page/public/page.css") }));
 }
 
 /** Where `user` chats, with `other` or with nobody yet. */

@@ -1,7 +1,7 @@
 /** The page removes the position from photos and videos. `page-metadata.test.ts` checks that they still look the same. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { withoutLocation } from "../src/metadata/index.ts";
+import { withoutLocation } from "../../../sdk/typescript/react-dom/metadata/index.ts";
 import { assertNoLocation, media, PHOTOS, VIDEOS } from "./media.ts";
 
 async function cleaned(bytes: Buffer): Promise<Buffer> {

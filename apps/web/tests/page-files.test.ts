@@ -110,7 +110,7 @@ test("pasted and dropped files show progress, can be cancelled, and are sent aft
   await field(page).evaluate((element) => {
     const clipboardData = new DataTransfer();
     clipboardData.items.add(new File([new Uint8Array(27_000_000)], "huge.bin"));
-    element.dispatchEvent(new ClipboardEvent("paste", { clipboardData }));
+    element.dispatchEvent(new ClipboardEvent("paste", { clipboardData, bubbles: true }));
   });
   await write(page, "Too much");
   await page.getByText("Not sent: The file is 26 MB; the limit is 25 MB.").waitFor();

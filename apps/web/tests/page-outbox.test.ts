@@ -1,6 +1,6 @@
 /** Whatever a user does during an outage reaches the server later, in order, also after a reload or from another tab. */
 import assert from "node:assert/strict";
-import { test, type TestContext } from "node:test";
+import { test } from "node:test";
 import { bodyMentions } from "chatcells";
 import { attachmentsOf, textOf } from "chatcells/ui";
 import type { Page } from "playwright-core";
@@ -8,39 +8,9 @@ import { act, as, choose, field, message, open, reached, write } from "./browser
 import { address, name, skip } from "../../../sdk/typescript/tests/cluster.ts";
 import { connect } from "../../../sdk/typescript/tests/connect.ts";
 import { groupOf, SIZES } from "./groups.ts";
-import { checkScreen, DESKTOP } from "./screens.ts";
+import { interruptible } from "./outage.ts";
+import { checkScreen } from "./screens.ts";
 import { until } from "../../../sdk/typescript/tests/until.ts";
-
-interface Outage {
-  readonly page: Page;
-  begin(): Promise<void>;
-  end(): void;
-}
-
-/** A page whose chat connections can be refused while its own files still load. */
-async function interruptible(t: TestContext, path: string): Promise<Outage> {
-  let isDown = false;
-  const sockets: { close(): Promise<void> }[] = [];
-  const page = await open(t, path, {
-    ...DESKTOP,
-    isCutOff: true,
-    serviceWorkers: "block",
-    prepare: async (context) => {
-      await context.route(/\/v1\/(sse|poll|cmd|files)/, (route) => (isDown ? route.abort() : route.fallback()));
-      await context.routeWebSocket(/\/v1\/ws/, (socket) => (isDown ? socket.close() : sockets.push(socket, socket.connectToServer())));
-    },
-  });
-  const begin = async (): Promise<void> => {
-    isDown = true;
-    await Promise.all(sockets.splice(0).map((socket) => socket.close()));
-    await page.getByText("Reconnecting since").waitFor();
-  };
-  const end = (): void => {
-    isDown = false;
-    for (const tab of page.context().pages()) void tab.evaluate(() => dispatchEvent(new Event("online")));
-  };
-  return { page, begin, end };
-}
 
 function attach(page: Page, ...names: string[]): Promise<void> {
   return page.locator("input[type=file]").setInputFiles(names.map((name) => ({ name, mimeType: "text/plain", buffer: Buffer.from(`content of ${name}`) })));

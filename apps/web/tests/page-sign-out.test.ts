@@ -54,14 +54,14 @@ async function newTab(page: Page, url: string): Promise<Page> {
   return tab;
 }
 
-/** The keys in IndexedDB and Web Storage, except for the cluster's addresses. */
+/** The keys in IndexedDB and Web Storage, except for the cluster's addresses and the list of ended sign-ins. */
 function storedKeys(page: Page): Promise<string[]> {
   return page.evaluate(async () => {
     const settled = <T>(request: IDBRequest<T>) => new Promise<T>((resolve) => request.addEventListener("success", () => resolve(request.result)));
     const database = await settled(indexedDB.open("chatcells"));
     const keys = await settled(database.transaction("entries").objectStore("entries").getAllKeys());
     database.close();
-    return [...keys.map(String), ...Object.keys(localStorage), ...Object.keys(sessionStorage)].filter((key) => !key.startsWith("gateways"));
+    return [...keys.map(String), ...Object.keys(localStorage), ...Object.keys(sessionStorage)].filter((key) => !/^(gateways |withdrawn sign-ins$)/.test(key));
   });
 }
 
@@ -76,7 +76,7 @@ async function askToSignOut(page: Page): Promise<void> {
 }
 
 test("a sign-out warns about the unsent messages of all tabs, and removes the user from all of them", { skip }, async (t) => {
-  const { page, jwt, base, setOnline } = await signedIn(t);
+  const { page, user, jwt, base, setOnline } = await signedIn(t);
   const [other, closed] = [await newTab(page, `${base}#token=${jwt}&to=bob`), await newTab(page, `${base}#token=${jwt}&to=carol`)];
   await message(other, "secret").waitFor();
   await field(closed).waitFor();
@@ -107,7 +107,14 @@ test("a sign-out warns about the unsent messages of all tabs, and removes the us
   await restored.getByText("This server requires a token").waitFor();
   assert.deepEqual(await storedKeys(restored), []);
 
+  // The browser's history has the link.
   await page.goto(`${base}#token=${jwt}&to=bob`);
+  await page.getByText("This server requires a token").waitFor();
+  assert.deepEqual(await storedKeys(page), []);
+  const withdrawn = await page.evaluate(() => localStorage.getItem("withdrawn sign-ins"));
+  assert.match(withdrawn ?? "", /^\d+ [\w-]{16}$/, "it is neither a name nor a token");
+
+  await page.goto(`${base}#token=${await token(user)}&to=bob`);
   await message(page, "secret").waitFor();
   assert.deepEqual([await texts(page), await field(page).inputValue()], [["secret"], ""]);
 });
@@ -144,7 +151,7 @@ test("an expired token hides the chats, and the next sign-in sends what was unse
   await page.reload();
   await assertNoChats(page, "You are not signed in");
   await checkScreen(page, "expired");
-  await page.getByRole("button", { name: "Sign out" }).click();
+  await page.getByRole("button", { name: "Sign out" }).dblclick({ delay: 100 });
   await page.getByText("1 message has not been sent").waitFor();
   await page.getByRole("button", { name: "Cancel" }).click();
 

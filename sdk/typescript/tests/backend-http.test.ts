@@ -190,8 +190,8 @@ test("a token has the claims that the cluster checks", () => {
 test("neither the client nor the page includes the backend SDK", async () => {
   // Tests run from `node_modules/.cache/tests-…`.
   const absWorkingDir = fileURLToPath(new URL("../../..", import.meta.url));
-  const { metafile } = await build({ absWorkingDir, entryPoints: ["sdk/typescript/client/index.ts", "apps/web/src/main.ts"], bundle: true, format: "esm", write: false, outdir: ".", metafile: true });
-  assert.deepEqual([...new Set(Object.keys(metafile.inputs).map((path) => path.split("/", 3).join("/")))].sort(), ["apps/web/src", "sdk/typescript/client", "sdk/typescript/ui"]);
+  const { metafile } = await build({ absWorkingDir, entryPoints: ["sdk/typescript/client/index.ts", "apps/web/src/main.tsx"], bundle: true, format: "esm", write: false, outdir: ".", metafile: true });
+  assert.deepEqual([...new Set(Object.keys(metafile.inputs).filter((path) => !path.startsWith("node_modules/")).map((path) => path.split("/", 3).join("/")))].sort(), ["apps/web/src", "sdk/typescript/client", "sdk/typescript/react", "sdk/typescript/react-dom", "sdk/typescript/ui"]);
 });
 
 const SIGNED = "/v1/files/c/f?exp=1&sig=secret";

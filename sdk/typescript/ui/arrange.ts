@@ -95,13 +95,13 @@ export function indexOf(messages: readonly Message[], cseq: number): number {
   return firstIndex(messages, (message) => (message.cseq ?? Infinity) >= cseq);
 }
 
-/** The first message that `fits`, as all after it do. */
-function firstIndex(messages: readonly Message[], fits: (message: Message) => boolean): number {
+/** The first item that `fits`, as all after it do. */
+export function firstIndex<T>(items: readonly T[], fits: (item: T) => boolean): number {
   let low = 0;
-  let high = messages.length;
+  let high = items.length;
   while (low < high) {
     const middle = (low + high) >> 1;
-    if (fits(defined(messages[middle]))) high = middle;
+    if (fits(defined(items[middle]))) high = middle;
     else low = middle + 1;
   }
   return low;

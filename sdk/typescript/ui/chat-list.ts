@@ -71,6 +71,10 @@ export class ChatList extends Model<ListState> {
 
   /** Call it after each new state and each scroll, while the end of the list is near the screen. */
   loadMore(): void {
+    const before = this.state;
+    this.changed();
+    // The view has measured rows that are out of date, and asks again.
+    if (this.state !== before) return;
     if (this.#hasHiddenRows) {
       this.#limit += STEP;
       this.changed();

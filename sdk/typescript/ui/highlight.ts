@@ -40,7 +40,8 @@ export function findTerms(text: string, terms: readonly string[]): Span[] {
     folded += foldForSearch(segment);
     while (origins.length < folded.length) origins.push([index, index + segment.length]);
   }
-  const spans = terms.map((term) => foldForSearch(term).replaceAll('"', "")).flatMap((term) => occurrences(folded, term).map(([from, to]): Span => [defined(origins[from])[0], defined(origins[to - 1])[1]]));
+  const wanted = terms.map((term) => foldForSearch(term).replaceAll('"', ""));
+  const spans = wanted.flatMap((term) => occurrences(folded, term).map(([from, to]): Span => [defined(origins[from])[0], defined(origins[to - 1])[1]]));
   return merged(spans);
 }
 

@@ -1,5 +1,6 @@
 /** What the user's role and the backend's rules and restrictions allow, by the server's rules. A user interface offers nothing else. */
 import type { ChatClient, Member } from "../client/types.ts";
+import { phrase } from "./translate.ts";
 
 export type Action = "pin" | "setTimer" | "deleteOthers" | "addMembers" | "rename" | "listMembers" | "leave";
 
@@ -27,14 +28,14 @@ function isAdmin(chat: ChatClient, place: string): boolean {
 /** Why the user cannot send, edit or react, if that is so. */
 export function restrictionOf(chat: ChatClient, place: string): string | undefined {
   const { frozen, silenced } = chat.conversation(place) ?? {};
-  return frozen ? "This chat is frozen. Nobody can write in it." : silenced ? "You are silenced in this chat, and cannot write in it." : undefined;
+  return frozen ? phrase("This chat is frozen. Nobody can write in it.") : silenced ? phrase("You are silenced in this chat, and cannot write in it.") : undefined;
 }
 
 /** Why the user cannot send, if that is so. Where only admins send, the others can still react. */
 export function sendRestrictionOf(chat: ChatClient, place: string): string | undefined {
   const { kind, rules } = chat.conversation(place) ?? {};
   const isReadOnly = kind === "group" && rules?.send === "admin" && !isAdmin(chat, place);
-  return restrictionOf(chat, place) ?? (isReadOnly ? "Only admins can send messages here." : undefined);
+  return restrictionOf(chat, place) ?? (isReadOnly ? phrase("Only admins can send messages here.") : undefined);
 }
 
 /** The user's pause between two messages, in milliseconds, rounded up to seconds. 0: slow mode does not apply. */

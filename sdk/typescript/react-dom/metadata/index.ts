@@ -1,7 +1,8 @@
 /**
- * Removes the metadata that can hold a position from photos and videos, before the page uploads them. Nothing is decoded or encoded, so
+ * Removes the metadata that can hold a position from photos and videos, before they are uploaded. Nothing is decoded or encoded, so
  * the picture keeps its quality. The content decides the format, because a file's name and type can be wrong.
  */
+import { UserError } from "../../ui/translate.ts";
 import { cleanBoxes } from "./boxes.ts";
 import { bytesOf, text } from "./bytes.ts";
 import { cleanGif } from "./gif.ts";
@@ -31,6 +32,6 @@ export async function withoutLocation(file: File): Promise<File> {
   try {
     return new File(await clean(file), file.name, { type: file.type });
   } catch (cause) {
-    throw new Error("the file is damaged, so its location data cannot be removed", { cause });
+    throw new UserError("The file is damaged, so its location data cannot be removed.", {}, { cause });
   }
 }

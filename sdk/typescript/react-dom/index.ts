@@ -1,0 +1,20 @@
+"use client";
+/** Chat components for the web, on the models of `chatcells/ui`. Import `chatcells/react-dom/style.css` with them. */
+export { browserStorage, clearBrowserStorage } from "./browser-storage.ts";
+export { Chat, type ChatProps } from "./chat.tsx";
+export { ChatUi } from "./chat-ui.tsx";
+export { ChatView, type ChatViewProps } from "./chat-view.tsx";
+export { Composer, type ComposerProps } from "./composer.tsx";
+export { ConnectionBar } from "./connection-bar.tsx";
+export { type Ui, type UiOptions, useUi } from "./context.ts";
+export { Form, TextField } from "./controls.tsx";
+export { ConversationList, type ConversationListHandle, type ConversationListProps } from "./conversation-list.tsx";
+export { Confirm, type ConfirmProps, closeDialog, Dialog, type DialogProps } from "./dialog.tsx";
+export { ChatFrame, type ChatFrameProps } from "./frame.tsx";
+export { Members, type MembersProps } from "./members.tsx";
+export type { MenuItem, MenuItems } from "./menu.tsx";
+export { Messenger, type MessengerProps } from "./messenger.tsx";
+export { Avatar } from "./people.tsx";
+export { Room, type RoomProps } from "./room.tsx";
+export { Search, type SearchProps } from "./search.tsx";
+export { Thread, type ThreadProps } from "./thread.tsx";
