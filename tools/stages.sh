@@ -124,7 +124,7 @@ stage_unit() {
     build
     local crates=() crate targets options=()
     need_privileged_tests unit
-    for crate in cell/* crds operator/* e2e/*; do
+    for crate in cell/* crds planner operator/* e2e/*; do
         [[ $crate =~ ^e2e/(conformance|faults|fuzz|kube|manual|operator|sim)$ ]] || crates+=("$crate")
     done
     mapfile -t targets < <(test_targets "${crates[@]}")

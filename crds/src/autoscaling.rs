@@ -3,7 +3,7 @@
 
 #[cfg(feature = "kube")]
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use operator_plan::autoscale::{self, Error, Fields, Target};
+use planner::autoscale::{self, Error, Fields, Target};
 use serde::{Deserialize, Serialize};
 
 /// Why both command-line tools refuse to scale.
@@ -98,7 +98,7 @@ pub struct AutoscalingStatus {
 
 #[cfg(test)]
 mod tests {
-    use operator_plan::Desired;
+    use planner::Desired;
 
     use crate::chat_cluster::Spec;
     use crate::from_yaml;

@@ -7,7 +7,7 @@ use std::num::NonZeroU32;
 use std::path::Path;
 
 use cell_types::backend::{self, API_RATE_VARIABLE, EventType, SETTINGS_VARIABLE, Settings, SubscriptionName};
-use operator_plan::Desired;
+use planner::Desired;
 use serde::{Deserialize, Serialize};
 
 use crate::chat_cluster::Spec;

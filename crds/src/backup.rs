@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use cell_backup::summary::rfc3339;
 use cell_backup::{Location, location};
 use cell_types::Timestamp;
-use operator_plan::RestoreFrom;
+use planner::RestoreFrom;
 use serde::{Deserialize, Serialize};
 
 use crate::chat_cluster::Spec;
@@ -148,10 +148,10 @@ impl Backup {
     }
 
     /// Merges these settings over earlier ones. An earlier endpoint applies only to a bucket.
-    pub(crate) fn over(self, earlier: Option<&operator_plan::Backup>) -> Option<operator_plan::Backup> {
+    pub(crate) fn over(self, earlier: Option<&planner::Backup>) -> Option<planner::Backup> {
         let earlier = earlier.map(Self::from).unwrap_or_default();
         let store = self.store.or(earlier.store).filter(|store| store != "none")?;
-        Some(operator_plan::Backup {
+        Some(planner::Backup {
             endpoint: self.endpoint.or(earlier.endpoint.filter(|_| store.starts_with("s3://"))),
             region: self.region.or(earlier.region.filter(|_| store.starts_with("s3://"))),
             secret: self.secret.or(earlier.secret),
@@ -163,9 +163,9 @@ impl Backup {
     }
 }
 
-impl From<&operator_plan::Backup> for Backup {
-    fn from(backup: &operator_plan::Backup) -> Self {
-        let operator_plan::Backup { store, endpoint, region, secret, key_file, interval_s, keep_days } = backup.clone();
+impl From<&planner::Backup> for Backup {
+    fn from(backup: &planner::Backup) -> Self {
+        let planner::Backup { store, endpoint, region, secret, key_file, interval_s, keep_days } = backup.clone();
         Self {
             store: Some(store),
             region,
@@ -268,7 +268,7 @@ fn valid_time<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Optio
 
 #[cfg(test)]
 mod tests {
-    use operator_plan::Desired;
+    use planner::Desired;
     use serde_json::{Value, json};
 
     use super::*;

@@ -3,7 +3,7 @@
 
 use std::num::{NonZeroU32, NonZeroU64};
 
-use operator_plan::capacity::Overrides;
+use planner::capacity::Overrides;
 use serde::{Deserialize, Serialize};
 
 use crate::quantity::{Bytes, Quantity};
@@ -48,7 +48,7 @@ impl Capacity {
 
 #[cfg(test)]
 mod tests {
-    use operator_plan::Desired;
+    use planner::Desired;
 
     use crate::chat_cluster::Spec;
     use crate::from_yaml;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::num::NonZeroU32;
 
 use cell_types::{CellName, KeepDays, Origin, ReplicaCount};
-use operator_plan::{Desired, Error};
+use planner::{Desired, Error};
 use serde::{Deserialize, Serialize};
 
 use crate::backend::{self, Api, BeforeSend, Permissions, Subscription};
@@ -318,7 +318,7 @@ impl Spec {
         desired.finalize_after_s = finalize_after_s.unwrap_or(earlier.finalize_after_s);
         desired.key_overlap_s = self.key_rotation.and_then(|rotation| rotation.overlap_s).or(earlier.key_overlap_s);
         let Retention { direct_days, group_days } = self.retention.unwrap_or_default();
-        desired.retention = operator_plan::Retention {
+        desired.retention = planner::Retention {
             direct_days: direct_days.unwrap_or(earlier.retention.direct_days),
             group_days: group_days.unwrap_or(earlier.retention.group_days),
         };
@@ -392,9 +392,9 @@ mod tests {
         let spec = "spec:\n  cells: 4\n  offline: [c2]\n  balance: manual\n  updates: manual\n  replicas: 5\n  tokens: { issuer: me, audience: chat, jwksUrl: \"https://id\" }\n  limits: { connectionsMax: 9 }\n";
         let desired = desired(spec).unwrap();
         assert_eq!((desired.cells(), desired.replicas), (4, ReplicaCount::Five));
-        assert_eq!((desired.offline, desired.balance), (offline("c2"), operator_plan::Policy::Manual));
+        assert_eq!((desired.offline, desired.balance), (offline("c2"), planner::Policy::Manual));
         assert_eq!((desired.tokens.issuer.as_deref(), desired.tokens.audience.as_deref()), (Some("me"), Some("chat")));
-        assert_eq!(desired.updates, operator_plan::Policy::Manual);
+        assert_eq!(desired.updates, planner::Policy::Manual);
         assert_eq!(desired.tokens.jwks.as_deref(), Some("https://id"));
         assert_eq!(desired.limits.connections_max, NonZeroU32::new(9));
     }
@@ -420,7 +420,7 @@ mod tests {
         let earlier = desired("spec: { cells: 3, offline: [c1], balance: manual }").unwrap();
         let over = |spec: &str| from_yaml(&format!("{MINIMAL}spec: {spec}")).unwrap().spec.over(&earlier).unwrap();
         assert_eq!(over("{ cells: 4 }").offline, offline("c1"));
-        assert_eq!(over("{ cells: 4 }").balance, operator_plan::Policy::Manual);
+        assert_eq!(over("{ cells: 4 }").balance, planner::Policy::Manual);
         assert_eq!(over("{ offline: [c2] }").offline, offline("c2"));
         assert_eq!(over("{ offline: [] }").offline, BTreeSet::new());
     }
@@ -445,7 +445,7 @@ mod tests {
 
     #[test]
     fn an_upgrade_is_finalized_after_ten_minutes_unless_the_spec_says_otherwise() {
-        use operator_plan::Policy::{Automatic, Manual};
+        use planner::Policy::{Automatic, Manual};
 
         let upgrade = |desired: &Desired| (desired.finalize, desired.finalize_after_s);
         assert_eq!(upgrade(&desired("").unwrap()), (Automatic, 600));

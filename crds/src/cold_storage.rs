@@ -62,10 +62,10 @@ impl ColdStorage {
     }
 
     /// Merges these settings over earlier ones. An earlier endpoint applies only to a bucket.
-    pub(crate) fn over(self, earlier: Option<&operator_plan::ColdStorage>) -> Option<operator_plan::ColdStorage> {
+    pub(crate) fn over(self, earlier: Option<&planner::ColdStorage>) -> Option<planner::ColdStorage> {
         let earlier = earlier.map(Self::from).unwrap_or_default();
         let store = self.store.or(earlier.store).filter(|store| store != "none")?;
-        Some(operator_plan::ColdStorage {
+        Some(planner::ColdStorage {
             endpoint: self.endpoint.or(earlier.endpoint.filter(|_| store.starts_with("s3://"))),
             region: self.region.or(earlier.region.filter(|_| store.starts_with("s3://"))),
             secret: self.secret.or(earlier.secret),
@@ -81,9 +81,9 @@ fn overlaps(one: &Location, other: &Location) -> bool {
     one.contains("://") && (one.starts_with(&other) || other.starts_with(&one))
 }
 
-impl From<&operator_plan::ColdStorage> for ColdStorage {
-    fn from(cold: &operator_plan::ColdStorage) -> Self {
-        let operator_plan::ColdStorage { store, endpoint, region, secret, after_days } = cold.clone();
+impl From<&planner::ColdStorage> for ColdStorage {
+    fn from(cold: &planner::ColdStorage) -> Self {
+        let planner::ColdStorage { store, endpoint, region, secret, after_days } = cold.clone();
         Self { store: Some(store), endpoint, region, secret, after_days: Some(after_days) }
     }
 }

@@ -2,7 +2,7 @@
 #![allow(unreachable_pub, reason = "the schema's derive repeats each type inside a function")]
 
 use cell_backup::location::{self, Bucket};
-use operator_plan::Desired;
+use planner::Desired;
 use serde::{Deserialize, Serialize};
 
 use crate::backend::Error;
@@ -18,7 +18,7 @@ pub const CREDENTIALS_ENTRY: &str = "s3.json";
 pub const DIRECTORY_VARIABLE: &str = "CHATCELLS_FILES_DIR";
 
 const SIZE_MAX: &str = "CHATCELLS_FILES_SIZE_MAX";
-const BUCKET: &str = operator_plan::custody::FILES_BUCKET_VARIABLE;
+const BUCKET: &str = planner::custody::FILES_BUCKET_VARIABLE;
 const PREFIX: &str = "CHATCELLS_FILES_PREFIX";
 const ENDPOINT: &str = "CHATCELLS_FILES_ENDPOINT";
 const REGION: &str = "CHATCELLS_FILES_REGION";

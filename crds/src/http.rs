@@ -4,7 +4,7 @@
 use std::num::NonZeroU32;
 
 use cell_types::{PathPrefix, TrustedProxies};
-use operator_plan::Desired;
+use planner::Desired;
 use serde::{Deserialize, Serialize};
 
 const TRUSTED_PROXIES: &str = "CHATCELLS_TRUSTED_PROXIES";

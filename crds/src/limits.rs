@@ -3,7 +3,7 @@
 
 use std::num::NonZeroU32;
 
-use operator_plan::Desired;
+use planner::Desired;
 use serde::{Deserialize, Serialize};
 
 const USER_DAILY_MB: &str = "CHATCELLS_USER_DAILY_MB";

@@ -1,6 +1,6 @@
 //! `spec.logLevel`, which reaches the replicas as a log filter.
 
-use operator_plan::Desired;
+use planner::Desired;
 use serde::{Deserialize, Serialize};
 
 const LOG: &str = "CHATCELLS_LOG";

@@ -4,7 +4,7 @@
 //! fields. Resetting works on the JSON form of the spec, so it covers every field without code of its own.
 
 use cell_types::ClusterId;
-use operator_plan::{Desired, Error};
+use planner::{Desired, Error};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;

@@ -78,7 +78,7 @@ impl Window {
     }
 }
 
-impl From<Policy> for operator_plan::Policy {
+impl From<Policy> for planner::Policy {
     fn from(policy: Policy) -> Self {
         match policy {
             Policy::Automatic => Self::Automatic,
@@ -87,11 +87,11 @@ impl From<Policy> for operator_plan::Policy {
     }
 }
 
-impl From<operator_plan::Policy> for Policy {
-    fn from(policy: operator_plan::Policy) -> Self {
+impl From<planner::Policy> for Policy {
+    fn from(policy: planner::Policy) -> Self {
         match policy {
-            operator_plan::Policy::Automatic => Self::Automatic,
-            operator_plan::Policy::Manual => Self::Manual,
+            planner::Policy::Automatic => Self::Automatic,
+            planner::Policy::Manual => Self::Manual,
         }
     }
 }

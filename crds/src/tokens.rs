@@ -1,7 +1,7 @@
 //! `spec.tokens`: how clients authenticate.
 #![allow(unreachable_pub, reason = "the schema's derive repeats each type inside a function")]
 
-use operator_plan::Desired;
+use planner::Desired;
 use serde::{Deserialize, Serialize};
 
 const AUDIENCES: &str = "CHATCELLS_TOKEN_AUDIENCES";

@@ -1,7 +1,7 @@
 //! `spec.tracing`: OpenTelemetry traces of the replicas.
 #![allow(unreachable_pub, reason = "the schema's derive repeats each type inside a function")]
 
-use operator_plan::Desired;
+use planner::Desired;
 use serde::{Deserialize, Serialize};
 
 const ENDPOINT: &str = "OTEL_EXPORTER_OTLP_ENDPOINT";

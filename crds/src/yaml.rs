@@ -146,7 +146,7 @@ mod tests {
         let page = include_str!("../../docs/operations/local.md");
         let example = page.split("```yaml\n").nth(1).and_then(|rest| rest.split("```").next()).unwrap();
         let cluster = from_yaml(example).unwrap();
-        assert!(operator_plan::Desired::try_from(&cluster).is_ok());
+        assert!(planner::Desired::try_from(&cluster).is_ok());
     }
 
     #[test]
@@ -229,7 +229,7 @@ mod tests {
             json.to_owned(),
         ];
         let expected = from_yaml(&one).unwrap();
-        let mut earlier = operator_plan::Desired::try_from(&expected).unwrap();
+        let mut earlier = planner::Desired::try_from(&expected).unwrap();
         earlier.limits.user_rate = 5.try_into().ok();
         for form in forms {
             let cluster = from_bytes(form.as_bytes()).unwrap_or_else(|error| panic!("{error}\n{form}"));

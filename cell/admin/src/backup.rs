@@ -1,4 +1,4 @@
-//! The calls and status fields for backup and restore. The procedure that uses them is in `operator_plan::restore`.
+//! The calls and status fields for backup and restore. The procedure that uses them is in `planner::restore`.
 
 mod client;
 pub(crate) mod requests;

@@ -14,37 +14,32 @@
 //! that needs a sealed block changes nothing and gets [`crate::Reply::Sealed`]. The leader thaws the block and repeats the command.
 //!
 //! A part that cannot be fetched is marked for the request: a page ends before it, and a search skips it. An erasure passes over it,
-//! and leaves an [`crate::row::Erasing`] that hides the user's data until the walk can finish the work.
+//! and leaves an [`crate::messages::row::conversation::Erasing`] that hides the user's data until the walk can finish the work.
 //!
 //! **Invariant:** `apply` never uses the cache. A block's row replaces its sealed copy, and is removed only if both are equal.
 
-mod build;
-mod cache;
-mod cipher;
+pub(crate) mod actions;
+pub(crate) mod build;
+pub(crate) mod cache;
+pub(crate) mod cipher;
+pub(crate) mod command;
 pub(crate) mod frame;
 pub(crate) mod postings;
-mod queries;
-mod read;
-mod walk;
+pub(crate) mod queries;
+pub(crate) mod read;
+pub(crate) mod thawing;
+pub(crate) mod walk;
 
-use sha2::{Digest, Sha256};
+pub(crate) mod row {
+    pub(crate) mod extent;
+    pub(crate) mod segment;
+}
 
 pub use self::build::{Built, Job, SegmentBuilder};
-pub(crate) use self::cache::{Cache, Content};
 pub use self::cipher::Damaged;
 pub use self::queries::{ErasureStep, PendingErasure};
-pub(crate) use self::read::MessageBlocks;
 pub use self::read::{Fetch, Loaded, Need, Span, faulted};
 pub use self::walk::{Cursor, Rules, Step, Walk};
-pub use crate::command::Thawing;
-pub use crate::row::{Live, Piece, Secret, Segment, SegmentId, Unreferenced, Usage};
-use cell_store::Row;
-
-use crate::record::BlockDigest;
-use crate::row::MessageBlock;
-
-pub(crate) fn digest(block: &MessageBlock) -> BlockDigest {
-    let mut bytes = Vec::new();
-    block.write(&mut bytes);
-    cell_store::key::take(&Sha256::digest(bytes)[..16])
-}
+pub use row::extent::Secret;
+pub use row::segment::{Live, Piece, Segment, SegmentId, Unreferenced, Usage};
+pub use thawing::Thawing;

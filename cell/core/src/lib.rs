@@ -4,56 +4,51 @@
 //! the same `apply` and drop the effects. A rejection is an outcome that every replica reaches; an `Err` means that
 //! this replica is broken.
 
-mod backlog;
-mod cell;
+pub mod cell;
 pub mod cold;
-mod command;
-pub mod content;
-mod dedupe;
-mod digest;
-pub mod effect;
-mod expiry_index;
-mod fences;
 mod files;
-#[doc(hidden)]
-pub mod fuzzing;
-mod hidden;
-mod long_bodies;
-mod prefetch;
-mod query;
+mod groups;
+pub mod mailboxes;
+pub mod messages;
+pub mod ranges;
 pub mod record;
-pub mod reply;
-mod restore;
-mod row;
-pub mod snapshot;
+mod removal;
 pub mod state;
-mod store;
-pub mod stored;
 mod subscriptions;
-mod sweep_scan;
-mod tables;
 #[cfg(test)]
 mod tests;
-pub mod transfer;
-pub mod view;
-mod work;
+pub mod users;
 
-pub use backlog::BacklogKey;
+pub use cell::restore::{BacklogMark, NewEra};
 pub use cell_store::Error;
-pub use command::{ACCEPTED_FOR_MS, INLINE_MEMBERS_MAX, Screening};
-pub use effect::Effect;
-pub use fences::FENCE_LIFETIME;
-pub use hidden::HiddenMessages;
-pub use prefetch::{Fetched, Prefetch, Reads, Subject};
-pub use query::{
-    Admission, Attachment, AttachmentPage, BacklogReader, BatchLimits, BlockedUsers, CatalogPage, CatalogPosition,
-    ConversationOverview, ConversationScan, DirectoryPage, ErasureState, EventRun, NumberedEvent, PENDING_PAGE_LEN,
-    Page, PendingDelivery, PendingKind, PendingPage, ReadUpto, ReportView, Room, RoomChanges, SentMessages,
-    UserOverview, scan,
-};
+pub use cell_store::{Checkpoint, ReadAhead, Rewrite, RewrittenFile, WrittenCheckpoint};
+pub use files::query::{Attachment, AttachmentPage};
+pub use groups::command::change_members::ACCEPTED_FOR_MS;
+pub use groups::query::members::{Page, ReadUpto};
+pub use groups::query::rooms::{Room, RoomChanges};
+pub use mailboxes::backlog::BacklogKey;
+pub use mailboxes::command::fan_out::INLINE_MEMBERS_MAX;
+pub use mailboxes::query::backlog::{BacklogReader, PendingDelivery, PendingKind};
+pub use messages::hidden::HiddenMessages;
+pub use messages::query::catalog::{CatalogPage, CatalogPosition, ReportView};
+pub use messages::query::directory::DirectoryPage;
+pub use messages::query::scan;
+pub use messages::query::sent::SentMessages;
+pub use record::effect::Effect;
+pub use record::reply::{Erased, Rejection, Reply};
 pub use record::{Batch, Command};
-pub use reply::{Erased, Rejection, Reply};
-pub use restore::{BacklogMark, NewEra};
-pub use snapshot::{Chunk, SnapshotHeader, SnapshotReader, SnapshotWriter};
-pub use state::{Checkpoint, LogPosition, ReadAhead, Rewrite, RewrittenFile, State, StateFile, WrittenCheckpoint};
-pub use sweep_scan::{Scanned, SweepScan};
+pub use removal::sweep_scan::{Scanned, SweepScan};
+pub use state::position::LogPosition;
+pub use state::prefetch::{Fetched, Prefetch, Reads, Subject};
+pub use state::screen::Screening;
+pub use state::snapshot::chunk::Chunk;
+pub use state::snapshot::reader::{SnapshotHeader, SnapshotReader};
+pub use state::snapshot::writer::SnapshotWriter;
+pub use state::{State, StateFile, Stats};
+pub use subscriptions::query::{BatchLimits, EventRun, NumberedEvent, PENDING_PAGE_LEN, PendingPage};
+pub use users::fences::FENCE_LIFETIME;
+pub use users::query::account::ErasureState;
+pub use users::query::blocks::BlockedUsers;
+pub use users::query::find_conversations::ConversationScan;
+pub use users::query::tokens::Admission;
+pub use users::query::user_overview::{ConversationOverview, UserOverview};

@@ -1,27 +1,18 @@
 //! The payload of a log entry: a batch of commands with one timestamp from the leader's clock.
 
-mod account;
-mod action;
-mod actor;
-mod change;
-mod cold;
-mod delivery;
-mod file_actions;
+pub(crate) mod action;
+pub(crate) mod actor;
+pub(crate) mod change;
+pub(crate) mod effect;
 pub(crate) mod frozen;
-mod group_actions;
-mod import;
-mod level7;
-mod message_actions;
-mod profile;
-mod push;
-mod subscription;
-mod transfer;
-mod user;
-mod user_settings;
+pub(crate) mod level7;
+pub(crate) mod profile;
+pub(crate) mod reply;
 
 use std::num::NonZeroU32;
 
 use bytes::Bytes;
+use cell_store::Error;
 use cell_types::restore::RestoreStep;
 use cell_types::{
     BootCount, CellName, ClusterId, ConversationId, DeviceId, Epoch, Era, FileId, Incarnation, KeyRange, Level, NodeId,
@@ -29,32 +20,35 @@ use cell_types::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
-use crate::stored::{MailboxKind, Setting, SigningKey};
+use crate::cell::stored::{Setting, SigningKey};
+use crate::mailboxes::stored::MailboxKind;
 
-pub use account::{Account, AccountChange};
-pub use actor::Actor;
-pub use change::{Action, Change, Verdict};
-pub(crate) use cold::BlockDigest;
-pub use cold::{ColdCommand, SealStep};
-pub use delivery::{
+pub use crate::cold::actions::{ColdCommand, SealStep};
+pub use crate::files::actions::{CompleteFile, ReleaseFile, ReserveFile};
+pub use crate::groups::actions::{BroadcastHead, ChangeMembers, DeleteGroup, Join, MakeGroup};
+pub use crate::mailboxes::actions::{
     AckDeliveries, ApplyDeliveries, DeliveryAck, DeliveryKind, DeliveryRecord, ForkInfo, ImportedPrefix,
 };
-pub use file_actions::{CompleteFile, ReleaseFile, ReserveFile};
-pub use group_actions::{BroadcastHead, ChangeMembers, DeleteGroup, Join, MakeGroup};
-pub use import::{Import, ImportOutcome, ImportedMessage, Violation};
-pub use message_actions::{
+pub use crate::messages::actions::{
     Amend, AmendKind, Annotate, DataChange, EndStream, MarkRead, OpenDirect, Pin, Recipient, Report, Resolve, Restrict,
     SendMessage, SetTimer, Silence, Update,
 };
-pub use push::{RegisterPush, ReplayPushes, SettlePushes, SettledPush};
-pub use subscription::{EventPosition, EventTypes, Subscribed, SubscriptionCommand, SubscriptionKey};
-pub use transfer::{
+pub use crate::messages::import_batch::{Import, ImportOutcome, ImportedMessage, Violation};
+pub use crate::ranges::actions::{
     AbortMove, ForgetRows, FreezeRange, InstallRange, MergeRanges, NoteCopied, OfferRange, RefuseRange, ReleaseRange,
     SplitRange, StageRows, StartMove,
 };
-pub use user::{EraseConversation, EraseUser, ErasedUpto, FenceUser, ForgetConversation, RevokeTokens};
-pub use user_settings::{Arrange, Block, Clear, FindBlockers, Hide, ReadAll, SettingsUpdate, ShowPresence};
+pub use crate::subscriptions::actions::{EventPosition, EventTypes, Subscribed, SubscriptionCommand, SubscriptionKey};
+pub use crate::users::actions::account::{Account, AccountChange};
+pub use crate::users::actions::administration::{
+    EraseConversation, EraseUser, ErasedUpto, FenceUser, ForgetConversation, RevokeTokens,
+};
+pub use crate::users::actions::push::{RegisterPush, ReplayPushes, SettlePushes, SettledPush};
+pub use crate::users::actions::settings::{
+    Arrange, Block, Clear, FindBlockers, Hide, ReadAll, SettingsUpdate, ShowPresence,
+};
+pub use actor::Actor;
+pub use change::{Action, Change, Verdict};
 
 /// One log entry: many clients' commands, one fsync.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -271,7 +265,7 @@ pub struct DeviceAck {
 /// Trims mailboxes, forgets devices and dedupe entries past their window, for the next entities in key order.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sweep {
-    /// The position at which the last sweep ended ([`crate::reply::Reply::Swept`]). Empty to start from the beginning.
+    /// The position at which the last sweep ended ([`reply::Reply::Swept`]). Empty to start from the beginning.
     pub from: Vec<u8>,
     /// The number of entities (users and conversations) to visit.
     pub entities_max: u32,
@@ -314,4 +308,10 @@ pub struct RetireNode {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RetireSigningKey {
     pub id: u32,
+}
+
+impl From<ColdCommand> for Command {
+    fn from(command: ColdCommand) -> Self {
+        Self::Cold(Box::new(command))
+    }
 }

@@ -1,37 +1,47 @@
 //! The state of a cell: what was applied, kept in memory over the last durable checkpoint in redb.
 
+mod apply;
+pub(crate) mod blocks;
+pub(crate) mod change;
+pub(crate) mod derived;
+pub(crate) mod digest;
+pub(crate) mod dispatch;
+#[doc(hidden)]
+pub mod fuzzing;
+pub(crate) mod index;
+pub(crate) mod key;
+pub(crate) mod layout;
+pub(crate) mod once;
+pub(crate) mod position;
+pub(crate) mod prefetch;
+pub(crate) mod schema;
+pub(crate) mod screen;
+pub(crate) mod snapshot;
+pub(crate) mod table;
+pub(crate) mod tables;
+pub(crate) mod work;
+
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cell_store::Disk;
+use cell_store::{Checkpoint, Disk, Error, Rewrite, RewrittenFile, WrittenCheckpoint};
+use cell_types::OwnedRange;
 use cell_types::{Attempt, KeyRange, Level, NodeId, PlacementKey, Timestamp};
-use serde::{Deserialize, Serialize};
 
-use crate::cell::Position;
-use crate::digest::{self, Recent};
-use crate::record::Batch;
-use crate::store::schema::SCHEMA;
-use crate::stored::{Identity, OwnedRange, Registered, Settings, SigningKey};
-use crate::tables::Tables;
-use crate::transfer::{ChangedRows, RangeReader, StagedRow, Transfers, weigh};
-use crate::view::Stats;
-use crate::{Effect, Error, Reply, command, work};
-
-pub use crate::snapshot::SnapshotReader;
-pub use cell_store::{Checkpoint, ReadAhead, Rewrite, RewrittenFile, WrittenCheckpoint};
-
-/// A position in the replicated log.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct LogPosition {
-    pub term: u64,
-    pub node: NodeId,
-    pub index: u64,
-}
+use self::digest::Recent;
+use self::schema::SCHEMA;
+use self::snapshot::reader::SnapshotReader;
+use self::tables::Tables;
+use crate::cell::stored::{Identity, Registered, Settings, SigningKey};
+use crate::ranges::changes::ChangedRows;
+use crate::ranges::reader::{RangeReader, StagedRow, weigh};
+use crate::ranges::transfer::Transfers;
+use crate::state::position::{LogPosition, Position};
 
 /// A cell's replicated state. Reads see what was applied last, durable or not.
 pub struct State {
     pub(crate) tables: Tables,
-    pub(crate) paged_totals: crate::query::unread::PagedTotals,
+    pub(crate) paged_totals: crate::mailboxes::query::unread::PagedTotals,
     digests: Recent,
     digest_input: digest::Input,
     durable: Position,
@@ -44,6 +54,19 @@ pub struct State {
     clean: (u64, u64),
     /// The commands of `changed` that imports account for.
     imported: u64,
+}
+
+/// What the state holds in memory.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Stats {
+    /// Rows that changed since the last checkpoint began.
+    pub rows_changed: usize,
+    /// Rows kept from before, as a cache.
+    pub rows_clean: usize,
+    /// The approximate bytes of the commands that changed them. The rows take two to four times as much, but less for
+    /// groups and while a range is being removed.
+    pub bytes_changed: u64,
+    pub bytes_clean: u64,
 }
 
 /// For a wipe in place.
@@ -87,39 +110,6 @@ impl State {
             clean: (0, 0),
             imported: 0,
         })
-    }
-
-    /// Applies one log entry. Answers each command in order; `effects` are appended.
-    ///
-    /// After an error the state is half-way through the entry: the process must stop.
-    pub fn apply(&mut self, at: LogPosition, batch: &Batch, effects: &mut Vec<Effect>) -> Result<Vec<Reply>, Error> {
-        self.check_order(at)?;
-        // Replicas differ in what they have fetched.
-        let cache = self.tables.cache.take();
-        self.tables.index = at.index;
-        let log_time = &mut self.tables.position.log_time;
-        *log_time = batch.stamp.max(*log_time);
-        let first_effect = effects.len();
-        let mut replies = Vec::with_capacity(batch.commands.len());
-        for command in &batch.commands {
-            let (before, rows) = (effects.len(), work::rows_before(command, &self.tables));
-            replies.push(command::run(&mut self.tables, &self.digests, command, effects)?);
-            let (commands, bytes) = work::of(command, &effects[before..], &mut self.tables, rows);
-            self.imported += if work::imported(command) > 0 { commands } else { 0 };
-            self.changed = (self.changed.0 + commands, self.changed.1 + bytes);
-        }
-        self.tables.finish_entry(effects)?;
-        self.tables.cache = cache;
-        self.advance(at, &replies, &effects[first_effect..]);
-        Ok(replies)
-    }
-
-    /// Notes a log entry that carries no commands (a blank, or a membership with its opaque bytes).
-    pub fn note(&mut self, at: LogPosition, membership: Option<Bytes>) {
-        if let Some(membership) = membership {
-            self.tables.position.membership = Some((at, membership));
-        }
-        self.advance(at, &[], &[]);
     }
 
     /// Position of the last entry applied, and the last membership with its position.
@@ -343,22 +333,6 @@ impl State {
     pub fn stats(&self) -> Stats {
         let (rows_changed, rows_clean) = self.tables.rows_in_memory();
         Stats { rows_changed, rows_clean, bytes_changed: self.changed.1, bytes_clean: self.clean.1 }
-    }
-
-    fn check_order(&self, at: LogPosition) -> Result<(), Error> {
-        match self.tables.position.applied {
-            Some(last) if at.index <= last.index => Err(Error::OutOfTurn { last: last.index, got: at.index }),
-            _ => Ok(()),
-        }
-    }
-
-    fn advance(&mut self, at: LogPosition, replies: &[Reply], effects: &[Effect]) {
-        let position = &mut self.tables.position;
-        position.applied = Some(at);
-        let outcome = (replies, effects, self.tables.decisions.as_slice());
-        position.digest = digest::chain(&mut self.digest_input, position.digest, at, outcome);
-        self.tables.decisions.clear();
-        self.digests.push(at.index, position.digest);
     }
 }
 

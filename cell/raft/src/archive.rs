@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cell_core::record::CompareDigest;
-use cell_core::stored::OwnedRange;
 use cell_core::{Batch, Command, SnapshotReader, State};
+use cell_types::OwnedRange;
 use cell_types::{Level, Timestamp};
 use openraft::{EntryPayload, RaftLogReader};
 use tokio::sync::oneshot;

@@ -384,8 +384,8 @@ fn fail_all(entry: Entry, error: &Unavailable) {
 
 #[cfg(test)]
 mod tests {
+    use cell_core::ranges::CopyProgress;
     use cell_core::record::StageRows;
-    use cell_core::transfer::CopyProgress;
     use cell_types::Attempt;
 
     use super::*;

@@ -98,9 +98,9 @@ pub struct Status {
 /// A bootstrapped cell's ranges, moves and desired size, as a replica knows them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Holdings {
-    pub ranges: Vec<cell_core::stored::OwnedRange>,
+    pub ranges: Vec<cell_types::OwnedRange>,
     /// The incoming and outgoing moves.
-    pub transfers: cell_core::transfer::Transfers,
+    pub transfers: cell_core::ranges::Transfers,
     /// The desired number of voters.
     pub voters: u32,
 }

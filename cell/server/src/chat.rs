@@ -2,6 +2,7 @@
 
 pub(crate) mod accounts;
 pub(crate) mod backend;
+pub(crate) mod delivery;
 pub mod home;
 pub(crate) mod overview;
 pub mod pushes;

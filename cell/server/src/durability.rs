@@ -3,6 +3,6 @@
 pub mod backup;
 pub mod cold;
 pub mod custody;
-pub mod offline;
 pub mod pieces;
 pub mod restore;
+pub(crate) mod trash;

@@ -4,6 +4,7 @@ pub mod admin;
 pub mod assembly;
 pub(crate) mod capacity_monitor;
 pub(crate) mod gateway_admin;
+pub mod offline;
 pub mod ops;
 pub(crate) mod options;
 pub mod os;

@@ -2,7 +2,7 @@
 
 use cell_types::Timestamp;
 use k8s_openapi::jiff;
-use operator_plan::restore::{Order, Source};
+use planner::restore::{Order, Source};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -71,7 +71,7 @@ impl RestoreRequest {
         for (cell, source) in &order.cells {
             let from = match source {
                 Source::Backup { at } | Source::OtherStore { at } => {
-                    request.at = at.map(operator_plan::view::time);
+                    request.at = at.map(planner::view::time);
                     BACKUP.to_owned()
                 }
                 Source::Replica(replica) => replica.to_string(),

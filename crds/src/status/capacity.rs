@@ -1,7 +1,7 @@
 //! How full a cluster and its cells are, as their status shows it.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use operator_plan::capacity::{self, CellUsage};
+use planner::capacity::{self, CellUsage};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 

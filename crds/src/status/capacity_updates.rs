@@ -5,7 +5,7 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
-use operator_plan::capacity::{Capacity, TARGET};
+use planner::capacity::{Capacity, TARGET};
 
 use super::CapacityStatus;
 
@@ -54,7 +54,7 @@ fn has_changed(before: &CapacityStatus, now: &CapacityStatus) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use operator_plan::capacity::Resource;
+    use planner::capacity::Resource;
 
     use super::*;
 

@@ -1,4 +1,4 @@
 //! Rows of the state file.
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|input: &[u8]| cell_core::fuzzing::row(input));
+libfuzzer_sys::fuzz_target!(|input: &[u8]| cell_core::state::fuzzing::row(input));

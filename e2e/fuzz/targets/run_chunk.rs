@@ -1,4 +1,4 @@
 //! Chunks of the sorted runs in the state file.
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|input: &[u8]| cell_core::fuzzing::run_chunk(input));
+libfuzzer_sys::fuzz_target!(|input: &[u8]| cell_core::state::fuzzing::run_chunk(input));

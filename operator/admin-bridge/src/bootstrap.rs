@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use cell_types::{
     CellName, ClusterId, Epoch, Incarnation, KeyRange, PlacementKey, ReplicaCount, ReplicaName, VolumeId,
 };
-use operator_plan::BootstrapRecord;
+use planner::BootstrapRecord;
 use serde::{Deserialize, Serialize};
 
 /// The record as it is stored, in JSON. Release 0.1.0 refuses unknown keys here, so it never gains one.

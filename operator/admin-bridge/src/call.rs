@@ -4,7 +4,7 @@ use cell_admin::{Admin, Bootstrap, Client, MoveRange, Refusal, SetVoters, Transf
 use cell_types::custody::Promotion;
 use cell_types::restore::{LoadSource, RestoreStep};
 use cell_types::{Era, KeyRange, Level, PlacementKey, ReplicaName};
-use operator_plan::{BootstrapRecord, Verb};
+use planner::{BootstrapRecord, Verb};
 
 /// An idempotent call to a replica. Success means that the operation is done, or continues by itself.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -12,5 +12,5 @@ mod order;
 pub use bootstrap::StoredBootstrap;
 pub use call::Call;
 pub use observation::Observation;
-pub use operator_plan::names::{number_after, number_of};
 pub use order::{CheckedOrder, check_order};
+pub use planner::names::{number_after, number_of};

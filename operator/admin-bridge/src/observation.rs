@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cell_types::{CellName, Incarnation, ReplicaName, ReplicaStatus, Role};
-use operator_plan::restore::Restore;
-use operator_plan::{BootstrapRecord, Observed, ObservedCell, Process, Recovery, Slot};
+use planner::restore::Restore;
+use planner::{BootstrapRecord, Observed, ObservedCell, Process, Recovery, Slot};
 
 use crate::number_after;
 

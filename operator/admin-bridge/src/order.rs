@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use cell_types::ReplicaName;
 use cell_types::restore::{LoadSource, Loaded};
-use operator_plan::restore::{self, Order, Refusal, Report, Restore};
-use operator_plan::{Desired, Observed};
+use planner::restore::{self, Order, Refusal, Report, Restore};
+use planner::{Desired, Observed};
 
 /// An order that can be carried out.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -52,8 +52,8 @@ mod tests {
 
     use cell_types::ReplicaStatus;
     use cell_types::{Epoch, Era, KeyRange, Level, Lifecycle, Role, VolumeId};
-    use operator_plan::restore::Source;
-    use operator_plan::{Backup, ObservedCell, Slot};
+    use planner::restore::Source;
+    use planner::{Backup, ObservedCell, Slot};
 
     use super::*;
 

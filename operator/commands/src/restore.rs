@@ -7,8 +7,8 @@ use cell_types::restore::LoadSource;
 use cell_types::{CellName, KeyRange, ReplicaName, Timestamp};
 use clap::Args;
 use operator_admin_bridge::{CheckedOrder, check_order};
-use operator_plan::restore::{Order, Refusal, Source};
-use operator_plan::{Desired, Observed};
+use planner::restore::{Order, Refusal, Source};
+use planner::{Desired, Observed};
 
 use crate::Cells;
 

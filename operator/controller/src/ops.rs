@@ -12,7 +12,7 @@ use axum::routing::get;
 use crds::status::CapacityStatus;
 use kube::ResourceExt;
 use kube::runtime::reflector::Store;
-use operator_plan::{Action, Verb};
+use planner::{Action, Verb};
 use prometheus_client::encoding::text::encode;
 use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue};
 use prometheus_client::metrics::counter::Counter;
@@ -347,7 +347,7 @@ mod tests {
             start("c0-0"),
             start("c0-1"),
             start("c0-2"),
-            Verb::Wait { object: operator_plan::Object::Cell("c0".parse().unwrap()) },
+            Verb::Wait { object: planner::Object::Cell("c0".parse().unwrap()) },
         ];
         let meters = Meters::default();
         meters.count_actions(&verbs.map(|verb| Action { verb, why: String::new() }), |verb| *verb == start("c0-1"));

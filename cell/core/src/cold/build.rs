@@ -8,11 +8,18 @@ use bytes::Bytes;
 use cell_store::Row;
 use cell_types::{ConversationId, PlacementKey};
 
+use super::actions::digest;
+use super::cipher::{self, Damaged};
 use super::frame::{self, Frame};
+use super::postings;
+use super::read::{Fetch, Loaded, Span};
 use super::walk::{CONTENT_LEN, EXTENT_BLOCKS_MAX};
-use super::{Damaged, Fetch, Loaded, Span, cipher, digest, postings};
-use crate::record::{ColdCommand, Command, SealStep};
-use crate::row::{BlockMark, Conversation, Extent, FrameMark, MessageBlock, Place, Secret, SegmentId};
+use crate::cold::actions::{ColdCommand, SealStep};
+use crate::cold::row::extent::{BlockMark, Extent, FrameMark, Place, Secret};
+use crate::cold::row::segment::SegmentId;
+use crate::messages::row::conversation::Conversation;
+use crate::messages::row::message::MessageBlock;
+use crate::record::Command;
 
 /// A segment takes no more jobs at this size, so that it stays below 64 MiB.
 const SEGMENT_LEN: usize = 48 << 20;

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use super::frame::Frame;
 use super::postings::Postings;
-use crate::row::Place;
+use crate::cold::row::extent::Place;
 
 /// Some three hundred frames of short messages.
 const MEMORY_MAX: usize = 32 << 20;

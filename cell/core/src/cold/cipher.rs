@@ -6,7 +6,7 @@ use bytes::Bytes;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use zstd::bulk::{Compressor, Decompressor};
 
-use crate::row::Secret;
+use crate::cold::row::extent::Secret;
 
 /// Level 12 saves another 2 % and takes four times as long.
 const ZSTD_LEVEL: i32 = 6;

@@ -9,9 +9,10 @@ use cell_store::codec::write_postcard;
 use cell_types::{Body, Cseq, Eseq, MessageId, Reaction, Timestamp, UserId};
 use serde::{Deserialize, Serialize};
 
-use crate::record::ImportedMessage;
-use crate::row::{BodyHash, ERASED, MessageBlock};
-use crate::stored::{Message, MessageFlags};
+use crate::mailboxes::stored::Message;
+use crate::messages::extras::MessageFlags;
+use crate::messages::import_batch::ImportedMessage;
+use crate::messages::row::message::{BodyHash, ERASED, MessageBlock};
 
 const FORMAT: u8 = 1;
 

@@ -11,7 +11,7 @@ use std::collections::HashMap;
 use bytes::Bytes;
 use memchr::memmem;
 
-use crate::query::scan::fold::{self, FOLDING_VERSION};
+use crate::messages::query::scan::fold::{self, FOLDING_VERSION};
 
 /// A set of frames, modulo 64.
 pub(crate) type Frames = u64;

@@ -2,15 +2,21 @@
 
 use std::sync::Arc;
 
-use cell_store::Row;
+use cell_store::{Error, Row};
 use cell_types::{ConversationId, Cseq, Eseq, UserId};
 
-use super::{MessageBlocks, Span, frame};
-use crate::record::{ColdCommand, Command};
-use crate::row::{BlockMark, ERASED, Erasing, MessageBlock, MessageBlockKey, Segment, SegmentId};
-use crate::stored::{Message, MessageFlags};
-use crate::tables::expect_row;
-use crate::{Error, State};
+use super::frame;
+use super::read::{MessageBlocks, Span};
+use crate::cold::actions::ColdCommand;
+use crate::cold::row::extent::BlockMark;
+use crate::cold::row::segment::{Segment, SegmentId};
+use crate::mailboxes::stored::Message;
+use crate::messages::extras::MessageFlags;
+use crate::messages::row::conversation::Erasing;
+use crate::messages::row::message::{ERASED, MessageBlock, MessageBlockKey};
+use crate::record::Command;
+use crate::state::State;
+use crate::state::tables::expect_row;
 
 /// A thaw ends with the block that brings it to this size.
 const THAW_LEN: usize = 256 << 10;

@@ -3,16 +3,18 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use cell_store::Row;
+use cell_store::{Error, Row};
 use cell_types::{ConversationId, Cseq};
 
+use super::cache::{Cache, Content};
 use super::cipher::{self, Damaged};
 use super::frame::Frame;
 use super::postings::Postings;
-use super::{Cache, Content};
-use crate::Error;
-use crate::row::{Conversation, Extent, ExtentKey, Live, MessageBlock, MessageBlockKey, Part, Secret, SegmentId};
-use crate::tables::{Tables, expect_row};
+use crate::cold::row::extent::{Extent, ExtentKey, Part, Secret};
+use crate::cold::row::segment::{Live, SegmentId};
+use crate::messages::row::conversation::Conversation;
+use crate::messages::row::message::{MessageBlock, MessageBlockKey};
+use crate::state::tables::{Tables, expect_row};
 
 /// The most that a read fetches beyond the frame that it lacks.
 const AHEAD_LEN_MAX: u32 = 1 << 20;

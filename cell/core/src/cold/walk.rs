@@ -6,15 +6,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cell_store::{Disk, Entity, Row};
+use cell_store::{Disk, Entity, Error, Row};
 use cell_types::{ConversationId, OwnedRange, Timestamp};
 
-use super::{Fetch, Job, PendingErasure, Span};
-use crate::command::next_entity;
-use crate::row::{Conversation, Expiring, Extent, Live, MessageBlock, MessageBlockKey, SegmentId};
-use crate::store::key::ChatEntity;
-use crate::tables::{Tables, expect_row};
-use crate::{Error, State};
+use super::build::Job;
+use super::queries::PendingErasure;
+use super::read::{Fetch, Span};
+use crate::cold::row::extent::Extent;
+use crate::cold::row::segment::{Live, SegmentId};
+use crate::messages::row::conversation::Conversation;
+use crate::messages::row::message::{MessageBlock, MessageBlockKey};
+use crate::removal::command::sweep::next_entity;
+use crate::removal::row::expiry::Expiring;
+use crate::state::State;
+use crate::state::key::ChatEntity;
+use crate::state::tables::{Tables, expect_row};
 
 /// 16,384 messages. They share a key, so the deletion of one rewrites all.
 pub(super) const EXTENT_BLOCKS_MAX: u64 = 1_024;

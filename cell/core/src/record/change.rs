@@ -4,18 +4,20 @@ use cell_types::backend::HookType;
 use cell_types::{Body, ConversationId, MemberChange, MessageId, PlacementKey, UserId, tagged};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::account::{Account, AccountChange};
 use super::actor::Actor;
-use super::file_actions::{ReleaseFile, ReserveFile};
-use super::group_actions::{ChangeMembers, DeleteGroup, Join, MakeGroup};
-use super::import::Import;
-use super::message_actions::{
+use crate::files::actions::{ReleaseFile, ReserveFile};
+use crate::groups::actions::{ChangeMembers, DeleteGroup, Join, MakeGroup};
+use crate::messages::actions::{
     Amend, AmendKind, Annotate, EndStream, MarkRead, OpenDirect, Pin, Report, Resolve, Restrict, SendMessage, SetTimer,
     Silence, Update,
 };
-use super::push::{RegisterPush, ReplayPushes};
-use super::user::{EraseConversation, EraseUser, FenceUser, ForgetConversation, RevokeTokens};
-use super::user_settings::{Arrange, Block, Clear, Hide, ReadAll, ShowPresence};
+use crate::messages::import_batch::Import;
+use crate::users::actions::account::{Account, AccountChange};
+use crate::users::actions::administration::{
+    EraseConversation, EraseUser, FenceUser, ForgetConversation, RevokeTokens,
+};
+use crate::users::actions::push::{RegisterPush, ReplayPushes};
+use crate::users::actions::settings::{Arrange, Block, Clear, Hide, ReadAll, ShowPresence};
 
 /// Every change is harmless to repeat.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -12,9 +12,13 @@ use cell_types::{
 use serde::de::SeqAccess;
 use serde::{Deserialize, Serialize};
 
-use crate::record as live;
-use crate::record::{AccountChange, Action, Actor, AmendKind, Change, Command, DataChange, ErasedUpto};
-use crate::record::{ImportedMessage, Recipient, Verdict};
+use crate::messages::actions::{AmendKind, DataChange, Recipient};
+use crate::messages::import_batch::ImportedMessage;
+use crate::record::actor::Actor;
+use crate::record::change::{Action, Change, Verdict};
+use crate::record::{self as live, Command};
+use crate::users::actions::account::AccountChange;
+use crate::users::actions::administration::ErasedUpto;
 
 pub(crate) type SendMessage = (UserId, Recipient, MessageId, Body, Option<MessageId>, Option<Cseq>);
 pub(crate) type Amend = (UserId, ConversationId, Cseq, AmendKind);
@@ -175,7 +179,7 @@ impl From<Frozen> for Command {
                 }
                 change
             }
-            Frozen::MarkRead((user, id, upto)) => client(user, live::MarkRead::new(id, upto)),
+            Frozen::MarkRead((user, id, upto)) => client(user, crate::messages::actions::MarkRead::new(id, upto)),
             Frozen::MakeGroup(make) => make_group(make, Vec::new()),
             Frozen::MakeGroupWithout(make, left_out) => make_group(make, left_out),
             Frozen::ChangeMembers(change) => members(Actor::User, change, Vec::new()),
@@ -187,32 +191,42 @@ impl From<Frozen> for Command {
             Frozen::Arrange(arrange) => write(Write::Arrange(arrange, None, None)),
             Frozen::ShowPresence(user, to) => write(Write::ShowPresence(user, to)),
             Frozen::Identified(mid, identified) => Change { mid, ..write(identified) },
-            Frozen::Hide((user, id, cseq)) => client(user, live::Hide::new(id, cseq)),
-            Frozen::Clear((user, id, upto)) => client(user, live::Clear::new(id, upto)),
+            Frozen::Hide((user, id, cseq)) => client(user, crate::users::actions::settings::Hide::new(id, cseq)),
+            Frozen::Clear((user, id, upto)) => client(user, crate::users::actions::settings::Clear::new(id, upto)),
             Frozen::Rename((user, id, mid, name)) => {
-                client(user, live::Update { name: Some(name), ..live::Update::new(id, mid) })
+                client(user, crate::messages::actions::Update { name: Some(name), ..live::Update::new(id, mid) })
             }
-            Frozen::RegisterPush((user, device, new)) => client(user, live::RegisterPush::new(device, new)),
-            Frozen::ReplayPushes(user) => administrator(live::ReplayPushes::new(user)),
-            Frozen::RevokeTokens((user, device, skew)) => administrator(live::RevokeTokens::new(user, device, skew)),
-            Frozen::Account(user, change) => administrator(live::Account::new(user, change)),
+            Frozen::RegisterPush((user, device, new)) => {
+                client(user, crate::users::actions::push::RegisterPush::new(device, new))
+            }
+            Frozen::ReplayPushes(user) => administrator(crate::users::actions::push::ReplayPushes::new(user)),
+            Frozen::RevokeTokens((user, device, skew)) => {
+                administrator(crate::users::actions::administration::RevokeTokens::new(user, device, skew))
+            }
+            Frozen::Account(user, change) => administrator(crate::users::actions::account::Account::new(user, change)),
             Frozen::EraseConversation(erase) => erase_conversation(erase, None),
             Frozen::ForgetConversation((user, id, upto)) => {
-                administrator(live::ForgetConversation::new(user, id, upto))
+                administrator(crate::users::actions::administration::ForgetConversation::new(user, id, upto))
             }
-            Frozen::EraseUser(user) => administrator(live::EraseUser::new(user)),
+            Frozen::EraseUser(user) => administrator(crate::users::actions::administration::EraseUser::new(user)),
             Frozen::Import(batch) => import(batch, Vec::new(), Vec::new()),
             Frozen::Conversation(command) => conversation(command),
             Frozen::Erasure(command) => erasure(command),
             Frozen::File(FileCommand::Reserve(user, to, request, name, size, may_start_direct)) => {
                 let actor = if may_start_direct.is_some() { Actor::User(user) } else { Actor::Backend(Some(user)) };
-                let reserve = Change::new(actor, live::ReserveFile::new(to, request, name, size));
+                let reserve = Change::new(actor, crate::files::actions::ReserveFile::new(to, request, name, size));
                 Change { must_exist: may_start_direct == Some(false), ..reserve }
             }
-            Frozen::File(FileCommand::Release(user, id, file)) => client(user, live::ReleaseFile::new(id, file)),
+            Frozen::File(FileCommand::Release(user, id, file)) => {
+                client(user, crate::files::actions::ReleaseFile::new(id, file))
+            }
             Frozen::File(FileCommand::Import(batch, files)) => import(batch, files, Vec::new()),
             Frozen::File(FileCommand::Complete(conversation, file, content)) => {
-                return Self::CompleteFile(Box::new(live::CompleteFile { conversation, file, content }));
+                return Self::CompleteFile(Box::new(crate::files::actions::CompleteFile {
+                    conversation,
+                    file,
+                    content,
+                }));
             }
             Frozen::File(FileCommand::Forget(files)) => return Self::ForgetFiles(files),
         })
@@ -221,25 +235,25 @@ impl From<Frozen> for Command {
 
 fn write(write: Write) -> Change {
     match write {
-        Write::React((user, id, cseq, change)) => client(user, live::Amend::new(id, cseq, change)),
-        Write::Pin((user, id, cseq, on)) => client(user, live::Pin::new(id, cseq, on)),
-        Write::SetTimer((user, id, ttl)) => client(user, live::SetTimer::new(id, ttl)),
-        Write::Block((user, other, on)) => client(user, live::Block::new(other, on)),
+        Write::React((user, id, cseq, change)) => client(user, crate::messages::actions::Amend::new(id, cseq, change)),
+        Write::Pin((user, id, cseq, on)) => client(user, crate::messages::actions::Pin::new(id, cseq, on)),
+        Write::SetTimer((user, id, ttl)) => client(user, crate::messages::actions::SetTimer::new(id, ttl)),
+        Write::Block((user, other, on)) => client(user, crate::users::actions::settings::Block::new(other, on)),
         Write::Arrange((user, id, mute_until, archived), marked, notify) => {
-            let mut arrange = live::Arrange::new(id);
+            let mut arrange = crate::users::actions::settings::Arrange::new(id);
             (arrange.mute_until, arrange.archived, arrange.marked, arrange.notify) =
                 (mute_until, archived, marked, notify);
             client(user, arrange)
         }
-        Write::ShowPresence(user, to) => client(user, live::ShowPresence::new(to)),
-        Write::ReadAll(user, tag) => client(user, live::ReadAll::new(tag)),
-        Write::Join(user, id) => client(user, live::Join::new(id)),
+        Write::ShowPresence(user, to) => client(user, crate::users::actions::settings::ShowPresence::new(to)),
+        Write::ReadAll(user, tag) => client(user, crate::users::actions::settings::ReadAll::new(tag)),
+        Write::Join(user, id) => client(user, crate::groups::actions::Join::new(id)),
     }
 }
 
 fn conversation(command: ConversationCommand) -> Change {
     let report = |(user, id, cseq, reason): Report, comment| {
-        let mut report = live::Report::new(id, cseq, reason);
+        let mut report = crate::messages::actions::Report::new(id, cseq, reason);
         report.comment = comment;
         client(user, report)
     };
@@ -267,9 +281,9 @@ fn of_backend(command: BackendCommand) -> Change {
         BackendCommand::SendSystem(message) => send(message, Author::System, Vec::new()),
         BackendCommand::SendFiles(message, files) => send(message, Author::Backend, files),
         BackendCommand::SendSystemFiles(message, files) => send(message, Author::System, files),
-        BackendCommand::OpenDirect(one, other) => backend(live::OpenDirect::new((one, other))),
+        BackendCommand::OpenDirect(one, other) => backend(crate::messages::actions::OpenDirect::new((one, other))),
         BackendCommand::OpenDirectWith(users, key, data, attributes) => {
-            let mut open = live::OpenDirect::new(users);
+            let mut open = crate::messages::actions::OpenDirect::new(users);
             (open.key, open.data, open.attributes) = (key, data, attributes);
             backend(open)
         }
@@ -277,7 +291,7 @@ fn of_backend(command: BackendCommand) -> Change {
             of_backend(BackendCommand::CreateGroupWith(create, Attributes::default()))
         }
         BackendCommand::CreateGroupWith((mid, name, history, users, owner, key, data, left_out), attributes) => {
-            let mut make = live::MakeGroup::new(mid, name, history, users);
+            let mut make = crate::groups::actions::MakeGroup::new(mid, name, history, users);
             (make.left_out, make.key, make.data, make.attributes) = (left_out, key, data, attributes);
             Change::new(Actor::Backend(owner), make)
         }
@@ -287,31 +301,37 @@ fn of_backend(command: BackendCommand) -> Change {
             of_backend(BackendCommand::UpdateWith((id, mid, name, data), Attributes::default()))
         }
         BackendCommand::UpdateWith((id, mid, name, data), attributes) => {
-            let mut update = live::Update::new(id, mid);
+            let mut update = crate::messages::actions::Update::new(id, mid);
             (update.name, update.data, update.attributes) = (name, data, attributes);
             backend(update)
         }
-        BackendCommand::DeleteGroup(id, mid) => backend(live::DeleteGroup::new(id, mid)),
+        BackendCommand::DeleteGroup(id, mid) => backend(crate::groups::actions::DeleteGroup::new(id, mid)),
         BackendCommand::ChangeMembers(change, left_out) => members(as_user, change, left_out),
         BackendCommand::Leave(change) => members(as_user, change, Vec::new()),
         BackendCommand::Amend(id, cseq, user, change) => {
-            Change::new(Actor::Backend(user), live::Amend::new(id, cseq, change))
+            Change::new(Actor::Backend(user), crate::messages::actions::Amend::new(id, cseq, change))
         }
-        BackendCommand::Pin(id, cseq, on) => backend(live::Pin::new(id, cseq, on)),
-        BackendCommand::Restrict(id, frozen, silenced) => backend(live::Restrict::new(id, frozen, silenced)),
-        BackendCommand::Silence(id, user, until) => backend(live::Silence::new(id, user, until)),
-        BackendCommand::Annotate(id, cseq, meta, revision) => backend(live::Annotate::new(id, cseq, meta, revision)),
-        BackendCommand::EndStream(id, cseq, body) => backend(live::EndStream::new(id, cseq, body)),
-        BackendCommand::Resolve(id, report, note) => backend(live::Resolve::new(id, report, note)),
+        BackendCommand::Pin(id, cseq, on) => backend(crate::messages::actions::Pin::new(id, cseq, on)),
+        BackendCommand::Restrict(id, frozen, silenced) => {
+            backend(crate::messages::actions::Restrict::new(id, frozen, silenced))
+        }
+        BackendCommand::Silence(id, user, until) => backend(crate::messages::actions::Silence::new(id, user, until)),
+        BackendCommand::Annotate(id, cseq, meta, revision) => {
+            backend(crate::messages::actions::Annotate::new(id, cseq, meta, revision))
+        }
+        BackendCommand::EndStream(id, cseq, body) => backend(crate::messages::actions::EndStream::new(id, cseq, body)),
+        BackendCommand::Resolve(id, report, note) => backend(crate::messages::actions::Resolve::new(id, report, note)),
     }
 }
 
 fn erasure(command: ErasureCommand) -> Change {
     match command {
-        ErasureCommand::Fence(user, before) => administrator(live::FenceUser::new(user, before)),
+        ErasureCommand::Fence(user, before) => {
+            administrator(crate::users::actions::administration::FenceUser::new(user, before))
+        }
         ErasureCommand::RepeatInConversation(erase, before) => erase_conversation(erase, Some(before)),
         ErasureCommand::RepeatAtHome(user, before) => {
-            let mut erase = live::EraseUser::new(user);
+            let mut erase = crate::users::actions::administration::EraseUser::new(user);
             erase.before = Some(before);
             administrator(erase)
         }
@@ -322,11 +342,14 @@ fn erasure(command: ErasureCommand) -> Change {
 fn send((sender, to, mid, body, after, re): SendMessage, author: Author, files: Vec<FileId>) -> Change {
     let actor = if author == Author::Client { Actor::User(sender) } else { Actor::Backend(Some(sender)) };
     let is_system = author == Author::System;
-    Change::new(actor, live::SendMessage { after, re, files, is_system, ..live::SendMessage::new(to, mid, body) })
+    Change::new(
+        actor,
+        crate::messages::actions::SendMessage { after, re, files, is_system, ..live::SendMessage::new(to, mid, body) },
+    )
 }
 
 fn make_group((creator, mid, name, history, users): MakeGroup, left_out: Vec<UserId>) -> Change {
-    client(creator, live::MakeGroup { left_out, ..live::MakeGroup::new(mid, name, history, users) })
+    client(creator, crate::groups::actions::MakeGroup { left_out, ..live::MakeGroup::new(mid, name, history, users) })
 }
 
 fn members(
@@ -334,19 +357,22 @@ fn members(
     (by, id, mid, change, users, part, role): ChangeMembers,
     left_out: Vec<UserId>,
 ) -> Change {
-    let mut change = live::ChangeMembers::new(id, mid, change, users);
+    let mut change = crate::groups::actions::ChangeMembers::new(id, mid, change, users);
     (change.part, change.role, change.left_out) = (part, role, left_out);
     Change::new(actor(by), change)
 }
 
 fn import((id, users, after, messages): Import, files: Vec<Vec<FileId>>, erased: Vec<usize>) -> Change {
-    let mut import = live::Import::new(id, users, after, messages);
+    let mut import = crate::messages::import_batch::Import::new(id, users, after, messages);
     (import.files, import.erased) = (files, erased);
     backend(import)
 }
 
 fn erase_conversation((user, id, after): EraseConversation, before: Option<Timestamp>) -> Change {
-    administrator(live::EraseConversation { before, ..live::EraseConversation::new(user, id, after) })
+    administrator(crate::users::actions::administration::EraseConversation {
+        before,
+        ..live::EraseConversation::new(user, id, after)
+    })
 }
 
 fn client(user: UserId, action: impl Into<Action>) -> Change {

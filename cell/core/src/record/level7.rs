@@ -6,7 +6,10 @@ use serde::{Serialize, Serializer};
 use super::frozen::{
     Author, BackendCommand, ConversationCommand, ErasureCommand, FileCommand, Frozen, Post, Screened, TaggedPost, Write,
 };
-use crate::record::{Action, Actor, AmendKind, Change, Command, Verdict};
+use crate::messages::actions::AmendKind;
+use crate::record::Command;
+use crate::record::actor::Actor;
+use crate::record::change::{Action, Change, Verdict};
 
 /// Serializes a command in its form at level 7, if it has one.
 pub(crate) struct AtLevel7<'a>(pub(crate) &'a Command);

@@ -2,11 +2,12 @@
 
 use cell_types::{ConversationKind, Level, UserId};
 
-use super::{
-    Action, ApplyDeliveries, Change, Command, DeliveryKind, DeliveryRecord, Recipient, SendMessage, content_len, level7,
-};
-use crate::stored::MailboxKind;
-use crate::transfer::weigh;
+use super::change::{Action, Change};
+use super::{Command, content_len, level7};
+use crate::mailboxes::actions::{ApplyDeliveries, DeliveryKind, DeliveryRecord};
+use crate::mailboxes::stored::MailboxKind;
+use crate::messages::actions::{Recipient, SendMessage};
+use crate::ranges::reader::weigh;
 
 /// Effort of an event that is delivered to up to 256 members. It limits a log entry to 64 group messages. When they
 /// counted like direct messages, 720 of them in flight stalled acknowledgements for 350 to 550 ms, longer than an
@@ -67,7 +68,7 @@ impl Command {
             Self::SweepDue(found) => Profile { level: Level::VIEWS, ..sized(SMALL.bytes + 32 * found.len()) },
             Self::Cold(command) => {
                 let (bytes, rows) = command.cost();
-                let level = if matches!(**command, super::ColdCommand::Erased(..)) {
+                let level = if matches!(**command, crate::cold::actions::ColdCommand::Erased(..)) {
                     Level::UNREADABLE_HISTORY
                 } else {
                     Level::COLD

@@ -9,12 +9,11 @@ use std::sync::Arc;
 
 use cell_store::disk::Part;
 use cell_store::key::hex;
-use cell_store::{Disk, codec};
+use cell_store::{Disk, Error, codec};
 use cell_types::ConversationId;
 
-use crate::Error;
-use crate::record::SubscriptionKey;
-use crate::row::{Pending, PendingKey};
+use crate::subscriptions::actions::SubscriptionKey;
+use crate::subscriptions::row::{Pending, PendingKey};
 
 const PREFIX: &[u8] = b"pending/";
 
@@ -49,7 +48,7 @@ pub(crate) struct IndexPage {
 }
 
 impl PendingIndex {
-    pub(super) fn get(&self, disk: &Disk, key: IndexKey) -> Result<Option<Pending>, Error> {
+    pub(crate) fn get(&self, disk: &Disk, key: IndexKey) -> Result<Option<Pending>, Error> {
         match self.active.get(&key).or_else(|| self.frozen.get(&key)) {
             Some(change) => Ok(change.row),
             None => disk.find_cell(&key.to_bytes()),
@@ -57,7 +56,7 @@ impl PendingIndex {
     }
 
     /// `before` is what [`Self::get`] returns.
-    pub(super) fn replace(&mut self, key: IndexKey, before: Option<Pending>, row: Option<Pending>) {
+    pub(crate) fn replace(&mut self, key: IndexKey, before: Option<Pending>, row: Option<Pending>) {
         match self.active.entry(key) {
             Entry::Occupied(change) if row.is_none() && change.get().is_new => drop(change.remove()),
             Entry::Occupied(mut change) => change.get_mut().row = row,

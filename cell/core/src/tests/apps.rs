@@ -7,8 +7,8 @@ use cell_types::{
 };
 
 use super::test_cell::{DAY, TestCell, members, rejected, user};
+use crate::messages::row::unlisted::UnlistedKey;
 use crate::record::*;
-use crate::row::UnlistedKey;
 use crate::{CatalogPosition, Command, Rejection, Reply};
 
 /// An open group whose owner has sent one message.

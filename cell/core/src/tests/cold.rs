@@ -14,13 +14,12 @@ use super::test_cell::{DAY, START, TestCell, body, direct, user};
 use crate::cold::{
     Built, Cursor, Damaged, ErasureStep, Live, Loaded, Need, Rules, Secret, Segment, SegmentBuilder, SegmentId, faulted,
 };
+use crate::messages::row::message::MessageBlockKey;
+use crate::messages::view::{History, HistoryPage};
 use crate::record::*;
-use crate::row::MessageBlockKey;
 use crate::scan::{Matcher, PageLimits, ScanResult, Span};
-use crate::store::RowKey;
-use crate::store::key::ChatEntity;
+use crate::state::key::{ChatEntity, RowKey};
 use crate::tests::changes::*;
-use crate::view::{History, HistoryPage};
 use crate::{Command, Error, Rejection, Reply, State};
 
 const OLD: Timestamp = Timestamp::from_millis(START.as_millis() - 100 * 86_400_000);

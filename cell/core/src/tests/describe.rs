@@ -2,7 +2,8 @@
 
 use cell_types::{Cseq, Notice};
 
-use crate::stored::*;
+use crate::mailboxes::stored::{Amendment, MailboxEntry, MailboxKind, Message};
+use crate::mailboxes::summary::Counterpart;
 
 pub(super) fn describe(entry: &MailboxEntry) -> String {
     match &entry.kind {

@@ -8,8 +8,8 @@ use cell_types::{ConversationId, Cseq, MemberChange, PushRegistration, Timestamp
 
 use super::import::{appended, batch};
 use super::test_cell::{START, TestCell, direct, key, members, user};
+use crate::record::reply::{Erased, Reply};
 use crate::record::*;
-use crate::reply::{Erased, Reply};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -115,7 +115,7 @@ fn a_fence_refuses_older_tokens_until_it_expires() {
 fn an_import_stores_erased_messages_as_deleted() {
     let mut cell = TestCell::at_newest_level();
     assert_eq!(cell.apply(Import { erased: vec![0, 2], ..batch("alice", "bob", 0..3) }), appended(3));
-    let page = cell.page("bob", "alice", crate::view::HistoryPage::Newest, 9);
+    let page = cell.page("bob", "alice", crate::messages::view::HistoryPage::Newest, 9);
     assert_eq!(page.messages.iter().map(|message| message.body.is_some()).collect::<Vec<_>>(), [false, true, false]);
 }
 

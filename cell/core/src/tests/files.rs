@@ -5,8 +5,8 @@ use std::time::Duration;
 use cell_types::file::{ATTACH_WITHIN, UNATTACHED_FILES_MAX};
 use cell_types::*;
 
+use crate::cell::stored::Setting;
 use crate::record::*;
-use crate::stored::Setting;
 use crate::tests::import::{appended, batch};
 use crate::tests::test_cell::*;
 use crate::{Command, Rejection, Reply};

@@ -12,14 +12,37 @@ use cell_store::key::hex;
 use cell_store::sizes::SizesRow;
 use cell_types::*;
 
-use crate::cell::{Cell, Position};
+use crate::cell::row::cell::Cell;
+use crate::cell::row::signing_key::SigningKeyId;
+use crate::cell::stored::{Identity, Registered, Setting, SigningKey};
+use crate::groups::row::group::{ChangeKey, Group, GroupKey, GroupView, GroupViewKey, MemberEvent, RequestRecord};
+use crate::groups::row::head_broadcast::{HeadBroadcast, HeadBroadcastKey};
+use crate::mailboxes::row::long_body::{LongBody, LongBodyKey};
+use crate::mailboxes::row::mailbox::{MailboxBlock, MailboxBlockKey};
+use crate::mailboxes::row::member::{ActivityKey, Member, MemberKey};
+use crate::mailboxes::row::outbox::{Outbox, OutboxKey};
+use crate::mailboxes::row::receipt::{DeliveredReceiptKey, PendingReceipt, ReadReceiptKey};
+use crate::mailboxes::row::uncounted::Uncounted;
+use crate::mailboxes::row::withdrawal::{Withdrawal, WithdrawalKey};
+use crate::mailboxes::stored::{Amendment, Lineage, MailboxEntry, MailboxKind, Message};
+use crate::messages::extras::MessageFlags;
+use crate::messages::row::bucket::{Bucket, BucketEntry, BucketKey};
+use crate::messages::row::conversation::{Conversation, Pinned};
+use crate::messages::row::event::{Event, EventBlock, EventBlockKey};
+use crate::messages::row::message::{MessageBlock, MessageBlockKey};
+use crate::ranges::digest::RangeDigest;
+use crate::ranges::transfer::{CopyProgress, Leftover, Outgoing, Transfers};
 use crate::record::*;
-use crate::row::*;
-use crate::store::RowKey;
-use crate::store::key::ChatEntity;
-use crate::stored::*;
+use crate::removal::row::expiry::{Expiry, ExpiryKey};
+use crate::state::key::{ChatEntity, RowKey};
+use crate::state::position::Position;
 use crate::tests::test_cell::{START, body, direct, position, user};
-use crate::transfer::{CopyProgress, Leftover, Outgoing, RangeDigest, Transfers};
+use crate::users::row::member_settings::{
+    MemberSettings, MemberSettingsKey, PendingSettings, SettingsView, SettingsViewKey,
+};
+use crate::users::row::push::{PushKey, Pushes};
+use crate::users::row::user::{Device, Scrub, User, Withdrawn};
+use crate::users::stored::{DeadPush, PushDevice};
 use crate::{Batch, Command, HiddenMessages};
 
 const GOLDEN: &str = include_str!("golden.txt");
@@ -215,7 +238,7 @@ fn user_rows(lines: &mut Lines) {
         mentions: Default::default(),
     };
     lines.row(MemberKey { user: alice, conversation }, member);
-    lines.row(ActivityKey::new(alice, Useq::new(301)), crate::row::Listed(conversation));
+    lines.row(ActivityKey::new(alice, Useq::new(301)), crate::mailboxes::row::member::Listed(conversation));
 }
 
 fn conversation_rows(lines: &mut Lines) {

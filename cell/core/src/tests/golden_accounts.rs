@@ -5,10 +5,10 @@ use std::fmt::Debug;
 use cell_store::codec::{self, Row};
 use cell_store::key::hex;
 
-use crate::row::{Ban, BanKey, Erasure, ErasureKey, ProfileKey};
-use crate::store::RowKey;
-use crate::stored::{Profile, ProfileFields};
+use crate::state::key::RowKey;
 use crate::tests::test_cell::{START, body, user};
+use crate::users::profile::{Profile, ProfileFields};
+use crate::users::row::account::{Ban, BanKey, Erasure, ErasureKey, ProfileKey};
 
 fn row<R: Row + PartialEq + Debug>(key: impl RowKey, row: &R) -> String {
     let (key, mut value) = (key.to_bytes(), Vec::new());

@@ -4,9 +4,14 @@ use cell_types::*;
 
 use super::golden::Lines;
 use crate::Command;
+use crate::groups::row::group::{GroupView, GroupViewKey};
+use crate::groups::row::group_details::{Deletion, GroupDetails, GroupDetailsKey, GroupUpdate, GroupUpdateKey};
+use crate::mailboxes::stored::{Lineage, MailboxKind, Message};
+use crate::messages::extras::MessageFlags;
+use crate::messages::row::conversation::Conversation;
+use crate::messages::row::event::{Event, EventBlock, EventBlockKey};
+use crate::messages::row::restrictions::{Restrictions, RestrictionsKey};
 use crate::record::*;
-use crate::row::*;
-use crate::stored::{Lineage, MailboxKind, Message, MessageFlags};
 use crate::tests::test_cell::{START, body, user};
 
 const MID: MessageId = MessageId::from_u128(1);

@@ -6,9 +6,11 @@ use cell_store::codec::{self, Row};
 use cell_store::key::hex;
 use cell_types::{Cseq, FileInfo, MediaType};
 
+use crate::files::row::{Discarded, DiscardedKey, File, FileKey, Held, Holder, HolderKey, Uploading};
+use crate::messages::row::message::MessageBlockKey;
 use crate::record::*;
-use crate::row::{Discarded, DiscardedKey, File, FileKey, Held, Holder, HolderKey, MessageBlockKey, Uploading};
-use crate::store::{IndexKey, RowKey};
+use crate::state::index::IndexKey;
+use crate::state::key::RowKey;
 use crate::tests::files::{content, reservation, to};
 use crate::tests::test_cell::{START, Sending, TestCell, client, user};
 

@@ -7,13 +7,13 @@ use cell_store::key::hex;
 use cell_types::restore::{RestoreStage, RestoreStep, Revocation};
 use cell_types::*;
 
-use crate::cell::Cell;
+use crate::cell::restore::Restore;
+use crate::cell::row::cell::Cell;
+use crate::mailboxes::stored::{Lineage, MailboxKind};
+use crate::messages::row::conversation::Conversation;
+use crate::ranges::transfer::Transfers;
 use crate::record::*;
-use crate::restore::Restore;
-use crate::row::Conversation;
-use crate::stored::{Lineage, MailboxKind};
 use crate::tests::test_cell::{START, user};
-use crate::transfer::Transfers;
 use crate::{Batch, Command};
 
 const ERA: Era = Era::new(1_800_000_000);

@@ -6,8 +6,8 @@ use std::time::Duration;
 use cell_types::*;
 
 use crate::Reply;
+use crate::mailboxes::stored::{Lineage, MailboxKind};
 use crate::record::*;
-use crate::stored::{Lineage, MailboxKind};
 use crate::tests::test_cell::*;
 
 /// The messages with these indexes, of a history that began ten days before the test.

@@ -2,9 +2,9 @@
 
 use cell_types::*;
 
+use crate::messages::view::HistoryPage;
 use crate::record::*;
 use crate::tests::test_cell::*;
-use crate::view::HistoryPage;
 use crate::{Command, Rejection, Reply, Screening};
 
 fn with_verdict(change: &Change, verdict: Verdict) -> Change {

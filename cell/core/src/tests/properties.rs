@@ -6,8 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use cell_types::{Cseq, KeepDays, Ttl, Useq};
 use proptest::prelude::*;
 
+use crate::cell::stored::Setting;
+use crate::mailboxes::stored::MailboxKind;
 use crate::record::*;
-use crate::stored::*;
 use crate::tests::test_cell::*;
 use crate::{Batch, Command, LogPosition, Reply, State};
 

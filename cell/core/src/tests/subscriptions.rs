@@ -188,7 +188,7 @@ proptest! {
                 },
             }
             prop_assert_eq!(cell.backlog("crm"), Vec::from_iter(model.clone()));
-            let (tables, key) = (&cell.state.tables, crate::row::PendingKey { conversation: id, subscription: key_of("crm") });
+            let (tables, key) = (&cell.state.tables, crate::subscriptions::row::PendingKey { conversation: id, subscription: key_of("crm") });
             prop_assert_eq!(tables.pending.get(&key).unwrap().as_deref().copied(), tables.pending_row(key).unwrap());
         }
     }

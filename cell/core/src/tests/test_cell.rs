@@ -11,10 +11,12 @@ use redb::{Database, StorageBackend};
 
 pub(crate) use super::changes::*;
 use super::describe::{describe, describe_message};
+use crate::cell::stored::Setting;
+use crate::mailboxes::view::{MailboxPage, SessionStart};
+use crate::messages::view::{History, HistoryPage};
 use crate::record::*;
-use crate::stored::*;
-use crate::view::*;
 use crate::{Batch, Command, Effect, Error, LogPosition, Rejection, Reply, SnapshotReader, SnapshotWriter, State};
+use cell_types::{Cseq, HistoryEpoch, Useq};
 
 /// A disk that outlives the database on it, and the bytes read from it.
 #[derive(Debug, Clone, Default)]

@@ -27,10 +27,11 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use cell_types::*;
 
+use crate::mailboxes::view::{FreshReason, SessionStart};
+use crate::ranges::digest::{RangeDigest, RunningDigest};
+use crate::ranges::transfer::CopyProgress;
 use crate::record::*;
 use crate::tests::test_cell::*;
-use crate::transfer::{CopyProgress, RangeDigest, RunningDigest};
-use crate::view::{FreshReason, SessionStart};
 use crate::{BacklogKey, BacklogReader, Command, PendingDelivery, PendingKind, Rejection, Reply, State};
 
 /// The key space in two parts, with two of the four users in each.
@@ -182,7 +183,7 @@ impl TwoCells {
         &mut self,
         to: usize,
         of: (&CellName, Attempt),
-        rows: Vec<crate::transfer::StagedRow>,
+        rows: Vec<crate::ranges::reader::StagedRow>,
         progress: CopyProgress,
     ) -> CopyProgress {
         let stage = StageRows { source: of.0.clone(), attempt: of.1, term: 1, rows, progress };

@@ -2,8 +2,8 @@
 
 use std::cmp::Ordering;
 
+use cell_core::cell::Registered;
 use cell_core::record::RegisterVolume;
-use cell_core::stored::Registered;
 use cell_core::{Command, Rejection, Reply};
 use cell_types::{NodeId, ReplicaName, VolumeId};
 use openraft::async_runtime::WatchReceiver;

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cell_core::cell::Registered;
 use cell_core::record::{Activate, Bootstrap, ReportBoot, RetireNode};
-use cell_core::stored::Registered;
 use cell_core::{Command, Reply};
 use cell_types::{Level, NodeId};
 use futures_util::future::join_all;

@@ -28,7 +28,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use cell_core::stored::Registered;
+use cell_core::cell::Registered;
 use cell_types::{BootCount, Level, NodeId, ReplicaName};
 use futures_util::FutureExt;
 use tokio::sync::{mpsc, watch};

@@ -23,5 +23,5 @@ pub fn log_entry(input: &[u8]) {
     {
         drop(encoded.take_batch());
     }
-    cell_core::fuzzing::commands(input);
+    cell_core::state::fuzzing::commands(input);
 }

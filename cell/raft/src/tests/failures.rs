@@ -165,7 +165,7 @@ fn a_copy_from_when_a_replica_was_the_only_voter_does_not_lead_alone() {
         fixture.bootstrap(1).await;
         fixture.send().await;
         let earlier = fixture.slots[0].volume.copy();
-        fixture.commit(cell_core::Command::ChangeSetting(cell_core::stored::Setting::Voters(3))).await;
+        fixture.commit(cell_core::Command::ChangeSetting(cell_core::cell::Setting::Voters(3))).await;
         fixture.until(0, "all vote", |status| status.voters.len() == 3).await;
         tokio::time::sleep(Duration::from_secs(130)).await;
         (0..3).for_each(|n| fixture.kill(n));
@@ -318,7 +318,7 @@ fn the_volume_of_a_foreign_cell_is_quarantined_even_if_all_start_at_the_same_tim
 fn a_foreign_cell_that_has_shrunk_to_one_does_not_lead_and_retires_no_node_here() {
     run(|| async {
         let mut other = Fixture::bootstrapped(3).await;
-        other.commit(cell_core::Command::ChangeSetting(cell_core::stored::Setting::Voters(1))).await;
+        other.commit(cell_core::Command::ChangeSetting(cell_core::cell::Setting::Voters(1))).await;
         let slot = other.leader().await;
         other.until(slot, "it is alone", |status| status.voters.len() == 1).await;
         tokio::time::sleep(Duration::from_secs(5)).await;

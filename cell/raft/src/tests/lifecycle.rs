@@ -310,14 +310,14 @@ fn a_cell_grows_and_shrinks_with_its_setting() {
         }
         fixture.bootstrap(1).await;
         fixture.until(0, "it leads", |status| status.is_ready()).await;
-        fixture.commit(cell_core::Command::ChangeSetting(cell_core::stored::Setting::Voters(3))).await;
+        fixture.commit(cell_core::Command::ChangeSetting(cell_core::cell::Setting::Voters(3))).await;
         for n in 0..3 {
             fixture.until(n, "it votes", |status| status.is_ready() && status.voters.len() == 3).await;
         }
         fixture.send().await;
         fixture.converge().await;
         fixture.replica(fixture.leader().await).checkpoint().await;
-        fixture.commit(cell_core::Command::ChangeSetting(cell_core::stored::Setting::Voters(1))).await;
+        fixture.commit(cell_core::Command::ChangeSetting(cell_core::cell::Setting::Voters(1))).await;
         let leader = fixture.leader().await;
         fixture.until(leader, "it is alone", |status| status.voters.len() == 1).await;
         fixture.send().await;

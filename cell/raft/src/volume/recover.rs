@@ -4,7 +4,7 @@
 
 use std::io;
 
-use cell_core::stored::Identity as CellIdentity;
+use cell_core::cell::Identity as CellIdentity;
 use cell_core::{LogPosition, NewEra, State};
 use cell_types::{BootCount, Era, NodeId, VolumeId};
 

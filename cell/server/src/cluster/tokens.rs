@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cell_core::stored::SigningKey;
+use cell_core::cell::SigningKey;
 use cell_gateway::token::{self, Keyring};
 use cell_types::Timestamp;
 use tokio::sync::watch;

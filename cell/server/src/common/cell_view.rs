@@ -1,6 +1,6 @@
 //! What a gateway needs from a cell. A replica reads it from its own state, and a gateway without storage from its grants.
 
-use cell_core::stored::SigningKey;
+use cell_core::cell::SigningKey;
 use cell_raft::{Replica, Role};
 use cell_types::{Level, Timestamp};
 

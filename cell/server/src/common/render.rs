@@ -1,8 +1,9 @@
 //! The core's messages and conversations as the client protocol shows them: as views for frames, and as JSON for the server API.
 
 use cell_api::model::Raw;
-use cell_core::stored::{Labels, Message, Standing};
-use cell_core::view::{ConversationSummary, Counterpart, History, HistoryPage, OwnSettings, ReplyCounts};
+use cell_core::mailboxes::{ConversationSummary, Counterpart, OwnSettings};
+use cell_core::mailboxes::{Labels, Message, Standing};
+use cell_core::messages::{History, HistoryPage, ReplyCounts};
 use cell_protocol::{OwnView, PageMore, PeerView};
 use cell_types::ConversationId;
 use serde_json::value::RawValue;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use cell_admin::files::{CheckedFiles, Orphans};
 use cell_admin::users::StepCall;
 use cell_admin::{Admin, Bootstrap, MoveRange, Refusal, SetVoters, StoredCluster, TransferLeadership};
-use cell_core::stored::Setting;
+use cell_core::cell::Setting;
 use cell_core::{Command, Rejection, Reply};
 use cell_gateway::token::JwtKeys;
 use cell_protocol::ErrorCode;
@@ -23,7 +23,6 @@ use cell_types::{
 use crate::chat::accounts::data::UserData;
 use crate::chat::home::Home;
 use crate::cluster::gossip::DescriptorSet;
-use crate::cluster::mover::Progress;
 use crate::cluster::peers::FencingState;
 use crate::cluster::ranges::{self, Ranges};
 use crate::common::health::ReplicaHealth;
@@ -34,6 +33,7 @@ use crate::process::assembly::Assembly;
 use crate::process::capacity_monitor::CapacityMonitor;
 use crate::process::os::key_files::KeyFiles;
 use crate::process::os::process;
+use crate::routing::mover::Progress;
 
 const NO_TOKEN_KEYS: &str = "clients cannot sign in: no identity provider keys are loaded; see the replica's log";
 
@@ -108,13 +108,13 @@ impl ReplicaAdmin {
         Self { capacity: Some(monitor), ..self }
     }
 
-    fn loads(&self, ranges: &[cell_core::stored::OwnedRange]) -> Vec<RangeLoad> {
+    fn loads(&self, ranges: &[cell_types::OwnedRange]) -> Vec<RangeLoad> {
         let mut loads = self.home.loads(ranges);
         self.replica.read(|state| loads.iter_mut().for_each(|load| load.bytes = state.stored_bytes_of(load.range)));
         loads
     }
 
-    fn superseding_claims(&self, ranges: &[cell_core::stored::OwnedRange]) -> Vec<Claim> {
+    fn superseding_claims(&self, ranges: &[cell_types::OwnedRange]) -> Vec<Claim> {
         let own = ranges.iter().map(|&(range, epoch)| Claim { range, cell: self.identity.cell.clone(), epoch });
         own.flat_map(|own| self.descriptors.superseding_claims(&own)).collect()
     }

@@ -6,9 +6,9 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use cell_core::stored::OwnedRange;
 use cell_raft::{Replica, Role};
 use cell_types::CapacityReport;
+use cell_types::OwnedRange;
 use tokio::time::{Instant, sleep};
 
 use crate::chat::home::Home;

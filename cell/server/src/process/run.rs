@@ -20,7 +20,6 @@ use tonic::service::Routes;
 use self::common::{Common, Running};
 use crate::chat::home;
 use crate::chat::pushes::PushTransport;
-use crate::cluster::mover::MoveRate;
 use crate::cluster::peers::LocalIdentity;
 use crate::common::application::{Application, FileLifecycle, Files};
 use crate::common::budget::Budget;
@@ -37,6 +36,7 @@ use crate::process::os::key_files::KeyFiles;
 use crate::process::os::volume::FolderVolume;
 use crate::process::os::wire::TcpWire;
 use crate::process::os::{listen, process, signals, stores, watchdog};
+use crate::routing::mover::MoveRate;
 
 /// An election times out after one to two times this many heartbeats, so one lost heartbeat starts none.
 const HEARTBEATS_PER_ELECTION: u32 = 3;

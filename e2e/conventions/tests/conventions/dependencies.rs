@@ -12,7 +12,7 @@ type DependencyGraph = BTreeMap<String, BTreeSet<String>>;
 
 /// Crates that a replica must not depend on. The operator's crates would bring a Kubernetes client into every cell.
 const NOT_IN_A_CELL: [&str; 7] =
-    ["crds", "operator-admin-bridge", "operator-plan", "operator-controller", "chatctl", "kube", "k8s-openapi"];
+    ["crds", "operator-admin-bridge", "planner", "operator-controller", "chatctl", "kube", "k8s-openapi"];
 
 #[test]
 fn every_dependency_between_crates_is_in_the_architecture() {
@@ -25,6 +25,12 @@ fn every_dependency_between_crates_is_in_the_architecture() {
 fn a_cell_does_not_depend_on_the_operator() {
     let violations = forbidden_below("cell-server", &NOT_IN_A_CELL, &locked(&tree::read("Cargo.lock")));
     tree::assert_none("a cell runs without the operator and without Kubernetes", &violations);
+}
+
+#[test]
+fn the_custom_resources_do_not_depend_on_the_operator() {
+    let below = &workspace_graph(&metadata())["crds"];
+    assert!(!below.iter().any(|name| name.starts_with("operator-")), "{below:?}");
 }
 
 #[test]

@@ -1,104 +1,109 @@
-//! Imports between the modules of `cell/server` point one way. The module doc of its `lib.rs` lists the layers.
+//! The shape of `cell/server`, `cell/core` and `cell/store`: layers, subjects, and few imports in a circle.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::imports::{self, Graph};
 use crate::tree;
 
-const SOURCES: &str = "cell/server/src/";
+const SERVER: &str = "cell/server/src/";
+const CORE: &str = "cell/core/src/";
 
-/// The folders that group the modules. Layers cut across them.
-const PARTS: [&str; 5] = ["common", "cluster", "chat", "durability", "process"];
-
-/// The layer of each module of a part.
-type Layers<'a> = BTreeMap<&'a str, u32>;
-
-#[test]
-fn server_modules_import_only_from_lower_layers() {
-    let lib = tree::read(&format!("{SOURCES}lib.rs"));
-    let layers = layers(&lib);
+/// The production code of a folder, by path within it.
+fn sources(folder: &str) -> BTreeMap<String, String> {
     let files = tree::rust_files();
-    let sources: Vec<_> = files
-        .iter()
-        .filter_map(|file| Some((file.path.strip_prefix(SOURCES)?.split_once('/')?.1, &file.text)))
-        .collect();
+    let files = files.iter().filter_map(|file| Some((file.path.strip_prefix(folder)?, &file.text)));
+    files
+        .filter(|(path, _)| !path.contains("tests"))
+        .map(|(path, text)| (path.to_owned(), imports::code(text)))
+        .collect()
+}
 
-    let modules: BTreeSet<_> = sources.iter().filter_map(|(path, _)| module_of(path)).collect();
-    assert_eq!(modules, layers.keys().copied().collect::<BTreeSet<_>>(), "{SOURCES}lib.rs must list every module");
-    let found: Vec<_> = sources.iter().flat_map(|(path, text)| violations(&layers, path, text)).collect();
-    tree::assert_none("import only from lower layers (cell/server/src/lib.rs)", &found);
+fn top_level(sources: &BTreeMap<String, String>) -> BTreeSet<&str> {
+    let names = sources.keys().filter_map(|path| path.split(['/', '.']).next());
+    names.filter(|name| !matches!(*name, "lib" | "main")).collect()
+}
+
+/// Reads the numbered list in a module doc.
+fn layers(lib: &str) -> Vec<&str> {
+    lib.lines().filter_map(|line| Some(line.split_once(". [`")?.1.split_once("`]:")?.0)).collect()
+}
+
+fn upward(layers: &[&str], graph: &Graph) -> Vec<String> {
+    let layer = |module: &str| layers.iter().position(|layer| module.split("::").next() == Some(layer));
+    let edges = graph.iter().flat_map(|(from, imported)| imported.iter().map(move |to| (from, to)));
+    // The crate's root re-exports from every layer.
+    let is_upward = |from: &str, to: &str| layer(from).is_some_and(|own| layer(to).is_none_or(|other| other > own));
+    edges.filter(|(from, to)| is_upward(from, to)).map(|(from, to)| format!("`{from}` imports `{to}`")).collect()
 }
 
 #[test]
-fn an_import_from_the_same_or_a_higher_layer_is_caught() {
-    let layers = layers("//! 1. `meters`: not `ops`.\n//! 2. `home`, `pushes`: services.\n//! 3. `ops`: ports.\n");
-    let check = |text: &str| violations(&layers, "home/service.rs", text);
-    let upwards = ["home/service.rs: `ops` is not in a layer below `home`"];
+fn the_server_has_six_layers_and_no_import_runs_back_up() {
+    let (lib, sources) = (tree::read(&format!("{SERVER}lib.rs")), sources(SERVER));
+    let layers = layers(&lib);
+    assert_eq!(top_level(&sources), layers.iter().copied().collect(), "lib.rs must list every folder");
+    assert!(layers.len() <= 6);
+    let graph = imports::graph(&sources);
+    tree::assert_none("import only from earlier layers (cell/server/src/lib.rs)", &upward(&layers, &graph));
+    tree::assert_none("modules import in no circle", &imports::circles(&imports::coarse(&graph, 2), 1));
+}
 
-    assert_eq!(check("use crate::process::ops::Scrape;"), upwards);
-    assert_eq!(check("fn f() { crate::ops::serve(); }"), upwards);
-    assert_eq!(check("use crate::{\n    meters::{Commit, Meters},\n    ops,\n};"), upwards);
-    assert_eq!(check("use crate::pushes::Pushes;"), ["home/service.rs: `pushes` is not in a layer below `home`"]);
-    assert_eq!(check("use crate::Options;"), ["home/service.rs: `Options` is not in a layer below `home`"]);
-    for allowed in [
-        "use crate::meters::Meters;",
-        "pub(in crate::home) struct Table;",
-        "/// See [`crate::ops`].",
-        "#[cfg(test)]\nmod tests {\n    use crate::ops;\n}\n",
-    ] {
+#[test]
+fn an_upward_import_is_caught() {
+    let layers = layers("//! 1. [`low`]: not `high`.\n//! 2. [`high`]: ports.\n");
+    let check = |text: &str| {
+        let files = [("lib.rs", ""), ("high.rs", ""), ("high/ports.rs", "use crate::low::Meter;"), ("low.rs", text)];
+        upward(&layers, &imports::graph(&files.map(|(path, text)| (path.to_owned(), imports::code(text))).into()))
+    };
+    for text in
+        ["use crate::high::ports::Port;", "fn f() { super::high::ports::serve(); }", "use crate::{low, high::{ports}};"]
+    {
+        assert_eq!(check(text), ["`low` imports `high::ports`"], "{text}");
+    }
+    assert_eq!(check("use crate::Options;"), ["`low` imports ``"]);
+    for allowed in ["/// See [`crate::high`].", "#[cfg(test)]\nmod tests {\n    use crate::high;\n}\n"] {
         assert_eq!(check(allowed), Vec::<String>::new(), "{allowed}");
     }
 }
 
-/// Reads the numbered list in a module doc. Each item names its modules in backticks, before a colon.
-fn layers(lib: &str) -> Layers<'_> {
-    let items = lib.lines().filter_map(|line| {
-        let (number, item) = line.strip_prefix("//! ")?.split_once(". ")?;
-        Some((number.parse::<u32>().ok()?, item.split_once(':')?.0))
-    });
-    items.flat_map(|(layer, names)| names.split(", ").map(move |name| (name.trim_matches('`'), layer))).collect()
+#[test]
+fn the_core_has_few_subjects_and_small_import_circles() {
+    let sources = sources(CORE);
+    assert!(top_level(&sources).len() <= 12, "{:?}", top_level(&sources));
+    let circles = imports::circles(&imports::graph(&sources), 15);
+    tree::assert_none(
+        "import an item from the file that defines it, and move what both sides need into its own",
+        &circles,
+    );
 }
 
-/// The top-level module that a file belongs to. Crate roots and test files belong to none.
-fn module_of(path: &str) -> Option<&str> {
-    let path = path.strip_suffix(".rs")?;
-    let is_exempt = matches!(path, "lib" | "main") || path.split('/').any(|part| part == "tests");
-    if is_exempt { None } else { path.split('/').next() }
-}
-
-/// A re-export of the crate root has no layer, so importing it is a violation too.
-fn violations(layers: &Layers<'_>, path: &str, text: &str) -> Vec<String> {
-    let Some(module) = module_of(path) else { return Vec::new() };
-    let is_below = |name: &str| layers.get(name).zip(layers.get(module)).is_some_and(|(other, own)| other < own);
-    let lines = text.lines().take_while(|line| !line.ends_with("mod tests {"));
-    let code: Vec<_> = lines.map(|line| line.split("//").next().unwrap_or_default()).collect();
-    PARTS
-        .iter()
-        .fold(code.join("\n"), |code, part| code.replace(&format!("crate::{part}::"), "crate::"))
-        .split("crate::")
-        .skip(1)
-        .flat_map(first_segments)
-        .filter(|&name| name != module && !is_below(name))
-        .map(|name| format!("{path}: `{name}` is not in a layer below `{module}`"))
-        .collect()
-}
-
-/// The first segment of the path that starts `code`, or of each path if a group in braces starts it.
-fn first_segments(code: &str) -> Vec<&str> {
-    let mut starts = vec![0];
-    if code.starts_with('{') {
-        starts.push(1);
-        let mut depth = 0;
-        for (at, sign) in code.char_indices() {
-            match sign {
-                '{' => depth += 1,
-                '}' if depth == 1 => break,
-                '}' => depth -= 1,
-                ',' if depth == 1 => starts.push(at + 1),
-                _ => {}
-            }
-        }
+#[test]
+fn the_store_knows_no_chat_type() {
+    const NEUTRAL: [&str; 5] = ["KeyRange", "Level", "PlacementKey", "planted", "sim_limits"];
+    let mut found = Vec::new();
+    for (path, code) in sources("cell/store/src/") {
+        let names = imports::paths(&code).into_iter().filter(|path| path[0] == "cell_types").map(|path| path[1]);
+        found.extend(names.filter(|name| !NEUTRAL.contains(name)).map(|name| format!("{path}: {name}")));
     }
-    let is_boundary = |sign: char| !sign.is_alphanumeric() && sign != '_';
-    let names = starts.into_iter().filter_map(|at| code[at..].trim_start().split(is_boundary).next());
-    names.filter(|name| !name.is_empty()).collect()
+    tree::assert_none("cell/store works on encoded keys", &found);
+}
+
+#[test]
+fn the_leader_consists_of_small_parts_and_one_loop_follows_its_term() {
+    let sources = sources(SERVER);
+    let with =
+        |text: &str| Vec::from_iter(sources.iter().filter(|(_, code)| code.contains(text)).map(|(path, _)| path));
+    assert!(with("impl Home ").len() <= 8, "{:?}", with("impl Home "));
+    assert_eq!(with("LEADERSHIP"), ["common/workers.rs"]);
+}
+
+#[test]
+fn the_commands_of_level_7_stay_in_their_modules() {
+    const FROZEN: [&str; 3] =
+        ["cell/core/src/record/frozen.rs", "cell/core/src/record/level7.rs", "cell/api/src/op/level7.rs"];
+    const OLD: [&str; 5] = ["BackendCommand", "AppOp", "CreateGroupWith", "UpdateWith", "OpenDirectWith"];
+    let mut found = Vec::new();
+    for (path, code) in sources("").into_iter().filter(|(path, _)| !FROZEN.contains(&path.as_str())) {
+        found.extend(OLD.iter().filter(|name| code.contains(**name)).map(|name| format!("{path}: {name}")));
+    }
+    tree::assert_none("every change is a `Change` with an actor", &found);
 }

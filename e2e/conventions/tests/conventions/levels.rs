@@ -18,7 +18,7 @@ const OLD_LEVELS: [&str; 12] = [
 ];
 
 /// The state machine, the log, and the stored types.
-const STORAGE: [&str; 3] = ["cell/core/", "cell/raft/", "cell/types/"];
+const STORAGE: [&str; 4] = ["cell/core/", "cell/raft/", "cell/store/", "cell/types/"];
 
 #[test]
 fn only_storage_knows_the_levels_before_the_oldest() {

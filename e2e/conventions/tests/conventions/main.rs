@@ -9,6 +9,7 @@ mod dependencies;
 mod documents;
 mod files;
 mod generated;
+mod imports;
 mod layers;
 mod levels;
 mod manifests;

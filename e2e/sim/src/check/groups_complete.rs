@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cell_core::stored::MailboxKind;
+use cell_core::mailboxes::MailboxKind;
 use cell_protocol::{Command, ErrorCode, Target};
 use cell_types::{ConversationId, Cseq, MemberChange, Timestamp, UserId};
 

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use cell_core::stored::MailboxKind;
+use cell_core::mailboxes::MailboxKind;
 use cell_types::{ConversationId, ConversationKind, Cseq, MemberChange, Timestamp, UserId};
 
 use super::truth::{Conversation, Mailbox};
@@ -130,7 +130,7 @@ mod tests {
     use std::collections::BTreeSet;
     use std::sync::Arc;
 
-    use cell_core::stored::{MailboxEntry, Message};
+    use cell_core::mailboxes::{MailboxEntry, Message};
     use cell_types::{Eseq, MessageId, Useq};
 
     use super::*;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use cell_core::stored::MailboxKind;
+use cell_core::mailboxes::MailboxKind;
 use cell_types::{ConversationId, ConversationKind, Cseq, UserId};
 
 use super::truth::{Conversation, Mailbox};

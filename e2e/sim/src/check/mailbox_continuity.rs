@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cell_core::view::MailboxBounds;
+use cell_core::mailboxes::MailboxBounds;
 use cell_protocol::WhyFresh;
 use cell_types::{Epoch, Useq, UserId};
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use cell_core::State;
-use cell_core::stored::{MailboxEntry, MailboxKind};
-use cell_core::view::MailboxPage;
+use cell_core::mailboxes::MailboxPage;
+use cell_core::mailboxes::{MailboxEntry, MailboxKind};
 use cell_types::UserId;
 
 use super::truth::{Mailbox, PAGE_BYTES, PAGE_LEN};

@@ -42,10 +42,10 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use cell_core::State;
-use cell_core::stored::OwnedRange;
-use cell_core::view::MailboxBounds;
+use cell_core::mailboxes::MailboxBounds;
 use cell_protocol::Command;
 use cell_raft::Status;
+use cell_types::OwnedRange;
 use cell_types::{ConversationId, Cseq, Epoch, PushRegistration, UserId};
 
 use crate::network::Slot;

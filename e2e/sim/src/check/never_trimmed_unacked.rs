@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use cell_core::view::MailboxBounds;
+use cell_core::mailboxes::MailboxBounds;
 use cell_types::{Epoch, Useq, UserId};
 
 use super::{Applied, Check, Violation, name};

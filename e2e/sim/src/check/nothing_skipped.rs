@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cell_core::stored::{MailboxKind, Message};
+use cell_core::mailboxes::{MailboxKind, Message};
 use cell_protocol::{Answer, Command, Page, PageMore};
 use cell_types::{ConversationId, ConversationKind, Cseq, Eseq, MemberChange, Useq, UserId};
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use cell_core::stored::OwnedRange;
+use cell_types::OwnedRange;
 use cell_types::{Epoch, KeyRange};
 
 use super::{Applied, Check, Truth, Violation};

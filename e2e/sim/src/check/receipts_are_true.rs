@@ -9,8 +9,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cell_core::stored::MailboxKind;
-use cell_core::view::MailboxBounds;
+use cell_core::mailboxes::MailboxBounds;
+use cell_core::mailboxes::MailboxKind;
 use cell_protocol::{Command, EventKind};
 use cell_types::{ConversationId, ConversationKind, Cseq, Epoch, MessageId, Useq, UserId};
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use cell_core::stored::MailboxKind;
+use cell_core::mailboxes::MailboxKind;
 use cell_types::{ConversationId, ConversationKind, Cseq, UserId};
 
 use super::truth::Mailbox;
@@ -61,7 +61,7 @@ mod tests {
     use std::collections::BTreeSet;
     use std::sync::Arc;
 
-    use cell_core::stored::{MailboxEntry, Message};
+    use cell_core::mailboxes::{MailboxEntry, Message};
     use cell_types::{Eseq, Timestamp, Useq};
 
     use super::*;

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cell_core::stored::MailboxKind;
+use cell_core::mailboxes::MailboxKind;
 use cell_protocol::{Event, EventKind};
 use cell_types::{Audience, ConversationId, Cseq, DeviceId, MemberChange, Notice, Timestamp, Useq, UserId};
 

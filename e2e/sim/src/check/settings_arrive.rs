@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cell_core::stored::MailboxKind;
+use cell_core::mailboxes::MailboxKind;
 use cell_protocol::{Conversation, Event, EventKind, OwnView};
 use cell_types::{ConversationId, DeviceId, UserId};
 

@@ -1,7 +1,7 @@
 //! Server misbehavior that no planted bug covers. Each test shows that a checker detects it and accepts the correct
 //! behavior.
 
-use cell_core::stored::{MailboxEntry, MailboxKind, Message};
+use cell_core::mailboxes::{MailboxEntry, MailboxKind, Message};
 use cell_protocol::{Answer, Event, EventKind, Limits, Resume, Target, Welcome, WhyFresh};
 use cell_types::{Audience, Body, Eseq, MessageId, Timestamp, Useq};
 

@@ -3,9 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use cell_core::stored::{Amendment, MailboxEntry, MailboxKind, Message, OwnedRange};
-use cell_core::view::{ConversationSummary, HistoryPage, MailboxPage, OwnSettings};
+use cell_core::mailboxes::MailboxPage;
+use cell_core::mailboxes::{Amendment, MailboxEntry, MailboxKind, Message};
+use cell_core::mailboxes::{ConversationSummary, OwnSettings};
+use cell_core::messages::HistoryPage;
 use cell_core::{Error, State};
+use cell_types::OwnedRange;
 use cell_types::{ConversationId, Cseq, Timestamp, Ttl, Useq, UserId};
 
 use super::Checks;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cell_core::stored::MailboxKind;
+use cell_core::mailboxes::MailboxKind;
 use cell_protocol::{Answer, Command, Conversation, Event, EventKind};
 use cell_types::{ConversationId, Cseq, UserId};
 

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use cell_core::cell::Setting;
 use cell_core::record::Sweep;
-use cell_core::stored::Setting;
 use cell_core::{Command, Rejection, Reply};
 use cell_raft::{BootstrapRecord, Role, Status};
 use cell_types::{Epoch, Incarnation, KeyRange};

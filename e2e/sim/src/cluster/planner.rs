@@ -14,7 +14,7 @@ use cell_server::process::admin::ReplicaAdmin;
 use cell_types::{CellName, ReplicaCount, ReplicaName, ReplicaStatus};
 use futures_util::future::join_all;
 use operator_admin_bridge::{Call, Observation, number_after};
-use operator_plan::{Action, BootstrapRecord, Desired, Limits, Observed, Process, Tokens, Verb, plan};
+use planner::{Action, BootstrapRecord, Desired, Limits, Observed, Process, Tokens, Verb, plan};
 use rand::RngExt;
 use rand::rngs::SmallRng;
 use tokio::sync::oneshot;

@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use cell_gateway::token::{JwtKey, JwtKeys, JwtRules};
 use cell_raft::Status;
-use cell_server::cluster::mover::MoveRate;
 use cell_server::cluster::peers::LocalIdentity;
 use cell_server::common::application::Application;
 use cell_server::process::assembly::{Assembly, CrossCellOptions, Limits, Machine};
+use cell_server::routing::mover::MoveRate;
 use cell_types::{Level, ReplicaName};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::timeout;

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use cell_core::State;
-use cell_core::stored::{OwnedRange, Registered};
-use cell_core::transfer::Transfers;
+use cell_core::cell::Registered;
+use cell_core::ranges::Transfers;
+use cell_types::OwnedRange;
 use cell_types::PlacementKey;
 use futures_util::future::{FutureExt, select_all};
 use tokio::time::timeout;

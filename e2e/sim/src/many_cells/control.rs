@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use operator_plan::manual_moves::RequestedMove;
+use planner::manual_moves::RequestedMove;
 use tokio::task::LocalSet;
 use tokio::time::{Instant, sleep};
 

@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use cell_gateway::token::{JwtKey, JwtKeys, JwtRules};
-use cell_server::cluster::mover::MoveRate;
 use cell_server::cluster::peers::LocalIdentity;
 use cell_server::common::application::Application;
 use cell_server::durability::backup::Stores;
 use cell_server::process::assembly::{Assembly, CrossCellOptions, Limits, Machine};
+use cell_server::routing::mover::MoveRate;
 use cell_types::{ClusterId, Epoch, Incarnation, Level, ReplicaCount};
 use futures_util::future::try_join_all;
-use operator_plan::BootstrapRecord;
+use planner::BootstrapRecord;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 

@@ -6,8 +6,8 @@ use cell_server::process::admin::ReplicaAdmin;
 use cell_types::{CellIdentity, ReplicaCount};
 use futures_util::future::try_join_all;
 use operator_admin_bridge::{Call, Observation};
-use operator_plan::manual_moves::{ManualMoves, RequestedMove};
-use operator_plan::{Action, Desired, Limits, Observed, Policy, Process, Tokens, Verb, plan};
+use planner::manual_moves::{ManualMoves, RequestedMove};
+use planner::{Action, Desired, Limits, Observed, Policy, Process, Tokens, Verb, plan};
 
 use super::fleet::{Fleet, INCARNATION, Node, cluster, inside};
 

@@ -1,6 +1,6 @@
 //! Adapts plans so that a planted bug can be detected.
 
-use cell_core::stored::Setting;
+use cell_core::cell::Setting;
 use cell_types::planted::Planted;
 
 use super::{Behaviors, Fault, FaultKind, FaultTarget, Moves, Plan, Sizes, Step, Trigger};

@@ -1,6 +1,6 @@
 //! The size of a run and the configuration of its machines.
 
-use cell_core::stored::Setting;
+use cell_core::cell::Setting;
 use rand::RngExt;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;

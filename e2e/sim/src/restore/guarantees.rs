@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cell_core::stored::Message;
+use cell_core::mailboxes::Message;
 use cell_types::{ConversationId, ConversationKind, Cseq, Era, PlacementKey, UserId};
 
 use super::fixture::Fixture;

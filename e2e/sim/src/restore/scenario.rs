@@ -2,7 +2,7 @@
 
 use cell_backup::Fault;
 use cell_types::planted::Planted;
-use operator_plan::restore::Phase;
+use planner::restore::Phase;
 use rand::RngExt;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;

@@ -10,7 +10,7 @@ use cell_core::State;
 use cell_server::durability::backup::{Destination, Settings};
 use cell_types::{KeyRange, PlacementKey, UserId};
 use futures_util::future::join_all;
-use operator_plan::restore::{Order, Phase, Source};
+use planner::restore::{Order, Phase, Source};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::archive::Archive;

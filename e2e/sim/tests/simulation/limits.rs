@@ -16,7 +16,7 @@ fn busy() -> Sizes {
 fn run_clean(plan: &Plan) -> Outcome {
     let outcome = simulation::run(
         plan,
-        &TraceMode::Verbose { logs: "cell_server::cluster::mover=warn,cell_server::cluster::delivery=debug".into() },
+        &TraceMode::Verbose { logs: "cell_server::routing::mover=warn,cell_server::chat::delivery=debug".into() },
     );
     assert_eq!(outcome.findings, [], "{plan:?}");
     outcome

@@ -72,7 +72,7 @@ fn one_move(rate_kib: u64, fault: Option<(Step, FaultKind)>) -> Vec<String> {
         cell: 0,
         what,
     }));
-    let logs = "cell_server::cluster::mover=info,cell_gateway::session::commands=debug".into();
+    let logs = "cell_server::routing::mover=info,cell_gateway::session::commands=debug".into();
     let outcome = simulation::run(&plan, &TraceMode::Verbose { logs });
     assert_eq!(outcome.findings, [], "{plan:?}");
     outcome.trace

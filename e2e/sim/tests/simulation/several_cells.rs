@@ -60,7 +60,7 @@ fn gateways_of_another_cell_switch_to_a_new_leader_as_soon_as_it_is_announced() 
             what: FaultKind::Kill(FaultTarget::Leader),
         }];
         let outcome =
-            simulation::run(&plan, &TraceMode::Verbose { logs: "cell_server::cluster::uplink::serve=debug".into() });
+            simulation::run(&plan, &TraceMode::Verbose { logs: "cell_server::routing::uplink::serve=debug".into() });
         assert_eq!(outcome.findings, [], "{plan:?}");
         let since_death = outcome.trace.iter().skip_while(|line| !line.contains("kill"));
         let linked = |cell: &str| {

@@ -5,12 +5,12 @@ use std::process::ExitCode;
 use std::sync::{Mutex, PoisonError};
 
 use anyhow::Context;
-use cell_server::durability::offline;
 use cell_server::durability::restore::Source;
+use cell_server::process::offline;
 use cell_types::CellName;
 use operator_commands::backup::{self, BackupCommand};
-use operator_plan::Observed;
 use operator_terminal::progress::Progress;
+use planner::Observed;
 
 use super::{EXIT_NOT_RUNNING, print_not_running, usage_error};
 use crate::cli::{BackupArgs, DataArgs, StoreArgs};

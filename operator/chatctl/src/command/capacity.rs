@@ -6,12 +6,12 @@ use cell_backup::Location;
 use cell_types::ReplicaCount;
 use clap::Args;
 use crds::quantity::thousandths;
-use operator_plan::capacity::estimate::{Cold, Count, Estimate, Servers, Workload, estimate};
-use operator_plan::capacity::{Resource, costs};
-use operator_plan::desired::CELLS_MAX;
 use operator_terminal::amount::bytes;
 use operator_terminal::output::print_sections;
 use operator_terminal::table::align;
+use planner::capacity::estimate::{Cold, Count, Estimate, Servers, Workload, estimate};
+use planner::capacity::{Resource, costs};
+use planner::desired::CELLS_MAX;
 
 use crate::cli::{Output, replica_count};
 

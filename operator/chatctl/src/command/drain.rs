@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use cell_types::{CellName, MovePhase};
 use operator_commands::args::DrainArgs;
-use operator_plan::{Action, Verb};
+use planner::{Action, Verb};
 
 use super::waiting::{State, converged, summarize, wait_ignoring};
 use super::{EXIT_NOT_RUNNING, print_accepted, request};
@@ -86,8 +86,8 @@ fn is_any_unhealthy(view: &View, actions: &[Action]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use operator_plan::Object;
-    use operator_plan::action::Gate;
+    use planner::Object;
+    use planner::action::Gate;
 
     use super::*;
     use crate::local::example::{cell, in_flight, observed, status};

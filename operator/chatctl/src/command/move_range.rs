@@ -3,10 +3,10 @@
 use std::process::ExitCode;
 
 use operator_commands::args::MoveArgs;
-use operator_plan::manual_moves::{RequestedMove, keeps_ranges, owners};
-use operator_plan::{Action, Desired, Observed, Policy, Verb};
 use operator_terminal::amount::{bar, percent};
 use operator_terminal::output::print_line;
+use planner::manual_moves::{RequestedMove, keeps_ranges, owners};
+use planner::{Action, Desired, Observed, Policy, Verb};
 
 use super::waiting::{State, blocked_message, wait_ignoring};
 use super::{EXIT_NOT_RUNNING, print_accepted, request};
@@ -96,7 +96,7 @@ fn evaluate(wanted: &RequestedMove, moves: &MoveList, (desired, observed): (&Des
 #[cfg(test)]
 mod tests {
     use cell_types::{Epoch, MovePhase};
-    use operator_plan::action::{Gate, Object};
+    use planner::action::{Gate, Object};
 
     use super::*;
     use crate::local::example::{cell, in_flight, observed, range, status};

@@ -3,8 +3,8 @@
 use std::process::ExitCode;
 
 use operator_commands::args::RebalanceArgs;
-use operator_plan::rebalance;
 use operator_terminal::output::print_line;
+use planner::rebalance;
 
 use super::{EXIT_NOT_RUNNING, print_accepted, request};
 use crate::cli::DataArgs;

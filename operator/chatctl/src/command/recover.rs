@@ -3,8 +3,8 @@
 use std::process::ExitCode;
 
 use operator_commands::args::RecoverArgs;
-use operator_plan::recovery::Order;
-use operator_plan::restore::order_of_recover;
+use planner::recovery::Order;
+use planner::restore::order_of_recover;
 
 use super::restore::{WaitFor, restore};
 use crate::cli::DataArgs;

@@ -5,11 +5,11 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use cell_types::{CellName, Era};
-use operator_plan::action::Gate;
-use operator_plan::restore::{Order, Phase, Refusal};
-use operator_plan::view::{self, RestoreStatus};
-use operator_plan::{Action, Verb};
 use operator_terminal::output::print_line;
+use planner::action::Gate;
+use planner::restore::{Order, Phase, Refusal};
+use planner::view::{self, RestoreStatus};
+use planner::{Action, Verb};
 use tokio::time::{Instant, sleep};
 
 use super::waiting::{State, wait_ignoring};

@@ -7,9 +7,9 @@ use std::process::ExitCode;
 
 use anyhow::{Context, bail, ensure};
 use crds::chat_cluster::Spec;
-use operator_plan::restore::Report;
-use operator_plan::{Desired, RestoreFrom};
 use operator_terminal::output::print_line;
+use planner::restore::Report;
+use planner::{Desired, RestoreFrom};
 
 use super::up::{absolute, data_option};
 use crate::cli::RestoreArgs;

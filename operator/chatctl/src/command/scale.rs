@@ -3,8 +3,8 @@
 use std::process::ExitCode;
 
 use operator_commands::args::ScaleArgs;
-use operator_plan::Action;
 use operator_terminal::amount::counted;
+use planner::Action;
 
 use super::waiting::{State, converged, wait};
 use super::{EXIT_NOT_RUNNING, print_accepted, request};

@@ -4,12 +4,12 @@ use std::io::{self, IsTerminal};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use operator_plan::Observed;
-use operator_plan::manual_moves::{owned, unowned};
 use operator_terminal::amount::{bar, bytes, counted, percent, share, thousandths};
 use operator_terminal::screen::Screen;
 use operator_terminal::table::align;
 use operator_terminal::terminal::{KeyInput, width};
+use planner::Observed;
+use planner::manual_moves::{owned, unowned};
 use tokio::io::AsyncReadExt;
 
 use super::EXIT_NOT_RUNNING;

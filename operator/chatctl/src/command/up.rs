@@ -11,8 +11,8 @@ use crds::chat_cluster::{Limits, Push, Spec, Tokens};
 use crds::cold_storage::ColdStorage;
 use crds::network::Gateway;
 use futures_util::future::OptionFuture;
-use operator_plan::key_set::KeySet;
 use operator_terminal::amount::counted;
+use planner::key_set::KeySet;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::LocalSet;
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 use cell_types::CellName;
 pub(super) use operator_commands::waiting::State;
 use operator_commands::waiting::{Poll, Waiter};
-use operator_plan::{Action, Object, Observed, ObservedCell, Verb, plan};
 use operator_terminal::amount::counted;
+use planner::{Action, Object, Observed, ObservedCell, Verb, plan};
 
 use super::EXIT_NOT_RUNNING;
 use crate::cli::DataArgs;
@@ -117,7 +117,7 @@ pub(super) fn summarize(view: &View) -> String {
 
 #[cfg(test)]
 mod tests {
-    use operator_plan::action::Gate;
+    use planner::action::Gate;
 
     use super::*;
     use crate::local::example::{cell, observed, range, status};

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use cell_types::Level;
-use operator_plan::{Action, Desired, Observed, Policy, Verb, levels};
+use planner::{Action, Desired, Observed, Policy, Verb, levels};
 use tokio::time::Instant;
 
 /// The level cannot be raised before every replica responds. One that never starts must not delay `ready` for longer than this.
@@ -52,7 +52,7 @@ fn has_final_level(desired: &Desired, observed: &Observed) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use operator_plan::plan;
+    use planner::plan;
 
     use super::*;
     use crate::local::example::{observed, status};

@@ -8,7 +8,7 @@ use cell_admin::input::{self, SECRET_LEN_MAX};
 use cell_types::ReplicaName;
 use cell_types::backend::{API_KEYS_VARIABLE, API_VARIABLE, SigningSecrets};
 use crds::chat_cluster::Spec;
-use operator_plan::Desired;
+use planner::Desired;
 
 use super::addresses::reachable;
 use super::cluster_file::ClusterFile;

@@ -3,9 +3,9 @@
 use std::io;
 
 use crds::chat_cluster::Spec;
-use operator_plan::autoscale::{self, Decision, Outcome, State};
-use operator_plan::{Desired, Observed};
 use operator_terminal::amount::counted;
+use planner::autoscale::{self, Decision, Outcome, State};
+use planner::{Desired, Observed};
 use serde::Serialize;
 
 use super::execute::Executor;
@@ -72,7 +72,7 @@ pub(super) fn resume(
     stored: Option<State>,
     observed: &Observed,
     options: &StartOptions,
-) -> Result<Option<String>, operator_plan::Error> {
+) -> Result<Option<String>, planner::Error> {
     let requested = options.flags.cells.or(options.file.as_ref().and_then(|file| file.spec.cells));
     if let Some(before) = before.filter(|before| before.autoscaling.is_some() && desired.autoscaling.is_none()) {
         *desired = Spec { cells: requested.or(Some(before.cells())), ..Spec::default() }.over(desired)?;

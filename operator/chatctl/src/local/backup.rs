@@ -12,7 +12,7 @@ use cell_types::status::fingerprint;
 use crds::backup::Platform;
 use crds::backup_settings::{self, Place, SETTINGS_FILE};
 use crds::chat_cluster::Spec;
-use operator_plan::Desired;
+use planner::Desired;
 
 use super::data_dir::DataDir;
 use super::{file, secrets};
@@ -35,7 +35,7 @@ pub(crate) fn open(desired: &Desired) -> Option<anyhow::Result<Source>> {
 
 pub(crate) fn open_store(store: &str, [endpoint, region, key_file]: [&Option<String>; 3]) -> anyhow::Result<Source> {
     let key_file = key_file.as_ref().with_context(|| format!("{store} needs a key file"))?;
-    cell_server::durability::offline::open(
+    cell_server::process::offline::open(
         &Location::new(store, endpoint.as_deref(), region.as_deref())?,
         Path::new(key_file),
     )
@@ -68,7 +68,7 @@ pub(crate) fn write_settings(dir: &DataDir, desired: &Desired) -> Result<(), fil
 /// Creates the uid, and the key of the store `cells`, when they are first needed. Neither ever changes.
 pub(crate) fn ensure_secrets(dir: &DataDir, desired: &Desired) -> Result<(), file::Error> {
     secrets::ensure_of_len(&dir.uid(), UID_LEN)?;
-    if desired.backup.as_ref().is_some_and(operator_plan::Backup::is_in_cells) {
+    if desired.backup.as_ref().is_some_and(planner::Backup::is_in_cells) {
         secrets::ensure(&dir.cells_key())?;
     }
     Ok(())

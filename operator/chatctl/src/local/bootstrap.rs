@@ -2,7 +2,7 @@
 
 use cell_types::CellName;
 use operator_admin_bridge::StoredBootstrap;
-use operator_plan::BootstrapRecord;
+use planner::BootstrapRecord;
 
 use super::data_dir::DataDir;
 use super::file;

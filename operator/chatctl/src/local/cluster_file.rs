@@ -8,8 +8,8 @@ use std::net::SocketAddr;
 use cell_types::{CellName, ClusterId, Incarnation, ReplicaName};
 use crds::chat_cluster::Spec;
 use operator_admin_bridge::number_after;
-use operator_plan::restore::Restore;
-use operator_plan::{Desired, Recovery};
+use planner::restore::Restore;
+use planner::{Desired, Recovery};
 use serde::{Deserialize, Serialize};
 
 use super::data_dir::DataDir;
@@ -30,7 +30,7 @@ pub(crate) enum Error {
     )]
     Newer { version: u32 },
     #[error("invalid spec in cluster.json: {0}")]
-    Spec(#[from] operator_plan::Error),
+    Spec(#[from] planner::Error),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -63,7 +63,7 @@ pub(crate) struct ClusterFile {
     /// The newest restore.
     pub(crate) restore: Option<Restore>,
     /// The autoscaler's state.
-    pub(crate) autoscaling: Option<operator_plan::autoscale::State>,
+    pub(crate) autoscaling: Option<planner::autoscale::State>,
 }
 
 /// The listen addresses of one replica.
@@ -206,7 +206,7 @@ struct VersionOnly {
 
 #[cfg(test)]
 mod tests {
-    use operator_plan::Policy;
+    use planner::Policy;
     use serde_json::{Value, json};
 
     use super::*;

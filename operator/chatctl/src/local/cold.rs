@@ -5,7 +5,7 @@ use std::io::ErrorKind;
 use anyhow::{Context, ensure};
 use cell_backup::{Credentials, Location};
 use cell_server::durability::cold::STORE_FILE;
-use operator_plan::Desired;
+use planner::Desired;
 
 use super::data_dir::DataDir;
 

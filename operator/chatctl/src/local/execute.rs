@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 
 use cell_types::{Incarnation, ReplicaName};
 use operator_admin_bridge::Call;
-use operator_plan::{BootstrapRecord, Desired, Process, Verb};
+use planner::{BootstrapRecord, Desired, Process, Verb};
 
 use super::admin_clients::AdminClients;
 use super::cluster_file::{self, ClusterFile};

@@ -8,7 +8,7 @@ use cell_backup::S3Store;
 use cell_backup::location::Bucket;
 use cell_backup::store::{AccessKey, Credentials};
 use crds::files::{DIRECTORY_VARIABLE, Files};
-use operator_plan::Desired;
+use planner::Desired;
 
 use super::data_dir::DataDir;
 

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use cell_types::{CellName, ReplicaName, ReplicaStatus};
-use operator_plan::{Action, Desired, Process, Verb};
+use planner::{Action, Desired, Process, Verb};
 
 use super::execute::Executor;
 use super::report::Report;

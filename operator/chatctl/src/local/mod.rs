@@ -18,7 +18,7 @@ mod cold;
 pub(crate) mod control;
 pub(crate) mod data_dir;
 #[cfg(test)]
-#[path = "../../../plan/tests/plan/support/example.rs"]
+#[path = "../../../../planner/tests/plan/support/example.rs"]
 pub(crate) mod example;
 pub(crate) mod execute;
 pub(crate) mod file;

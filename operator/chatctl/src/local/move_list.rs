@@ -3,8 +3,8 @@
 use cell_types::{CellName, KeyRange, PlacementKey};
 use serde::{Deserialize, Serialize};
 
-use operator_plan::manual_moves::{ManualMoves, RequestedMove, keeps_ranges};
-use operator_plan::{Action, Desired, Observed};
+use planner::manual_moves::{ManualMoves, RequestedMove, keeps_ranges};
+use planner::{Action, Desired, Observed};
 
 /// More concurrent moves than an administrator can follow. Every reconcile pass examines each of them.
 const PENDING_MAX: usize = 64;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cell_types::{CellName, ReplicaName, ReplicaStatus};
 use operator_admin_bridge::Observation;
-use operator_plan::{Observed, Process};
+use planner::{Observed, Process};
 
 use super::cluster_file::ClusterFile;
 use super::data_dir::DataDir;
@@ -56,7 +56,7 @@ pub(crate) fn with_records(observation: Observation, cluster: &ClusterFile) -> O
 #[cfg(test)]
 mod tests {
     use cell_types::{Incarnation, ReplicaCount};
-    use operator_plan::BootstrapRecord;
+    use planner::BootstrapRecord;
 
     use super::*;
 

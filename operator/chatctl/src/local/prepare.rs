@@ -11,8 +11,8 @@ use crds::backup::Platform;
 use crds::chat_cluster::Spec;
 use operator_admin_bridge::Observation;
 
-use operator_plan::restore::{Origin, Restore, Source};
-use operator_plan::{Desired, Observed, Process, Verb, cells, plan};
+use planner::restore::{Origin, Restore, Source};
+use planner::{Desired, Observed, Process, Verb, cells, plan};
 
 use super::addresses::{self, AddressRequest, Chosen};
 use super::admin_clients::AdminClients;
@@ -37,7 +37,7 @@ pub(crate) enum Error {
     #[error(transparent)]
     Cluster(#[from] cluster_file::Error),
     #[error(transparent)]
-    Spec(#[from] operator_plan::Error),
+    Spec(#[from] planner::Error),
     #[error(transparent)]
     TooManyCells(#[from] capacity::TooManyCells),
     #[error(transparent)]

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use cell_types::ReplicaName;
 use futures_util::future::join_all;
-use operator_plan::Process;
+use planner::Process;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
 use tokio::time::{Instant, timeout_at};

@@ -62,7 +62,7 @@ impl Executor {
 mod tests {
     use std::collections::BTreeMap;
 
-    use operator_plan::{BootstrapRecord, Verb};
+    use planner::{BootstrapRecord, Verb};
 
     use super::*;
     use crate::local::prepare::{StartOptions, prepare};
@@ -95,7 +95,7 @@ mod tests {
         }
 
         let processes = executor.cluster.replicas.keys().map(|replica| (replica.clone(), Default::default())).collect();
-        let observed = operator_plan::Observed::from(
+        let observed = planner::Observed::from(
             observe::collect(&dir, executor.cluster.next_cell(), &processes, &BTreeMap::new()).unwrap(),
         );
         let remaining: Vec<String> = observed.cells.keys().map(ToString::to_string).collect();
@@ -105,9 +105,9 @@ mod tests {
 
         std::fs::create_dir(dir.root().join("c1-0")).unwrap();
         std::fs::write(dir.root().join("c1-0").join("state"), "from a backup").unwrap();
-        let observed = operator_plan::Observed::from(
+        let observed = planner::Observed::from(
             observe::collect(&dir, executor.cluster.next_cell(), &processes, &BTreeMap::new()).unwrap(),
         );
-        assert_eq!(operator_plan::cells(&executor.desired, &observed), ["c0", "c2"].map(|name| name.parse().unwrap()));
+        assert_eq!(planner::cells(&executor.desired, &observed), ["c0", "c2"].map(|name| name.parse().unwrap()));
     }
 }

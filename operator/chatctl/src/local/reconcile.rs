@@ -11,8 +11,8 @@ use cell_types::{CellName, ReplicaName, ReplicaStatus};
 use futures_util::FutureExt;
 use futures_util::future::join_all;
 use operator_admin_bridge::{Call, Observation};
-use operator_plan::manual_moves::{RequestedMove, keeps_ranges};
-use operator_plan::{Action, Object, Observed, Process, Verb, assess_every_cell, plan, rebalance};
+use planner::manual_moves::{RequestedMove, keeps_ranges};
+use planner::{Action, Object, Observed, Process, Verb, assess_every_cell, plan, rebalance};
 use tokio::time::{Instant, timeout};
 
 use super::admin_clients::AdminClients;

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::process::Stdio;
 
 use cell_types::ReplicaName;
-use operator_plan::{Desired, ReplicaFiles};
+use planner::{Desired, ReplicaFiles};
 use tokio::process::Command;
 
 use super::cluster_file::{Addresses, ClusterFile};
@@ -51,7 +51,7 @@ pub(crate) fn build(
         .envs(desired.environment.variables())
         .envs(api::variables(dir, desired, cluster, replica))
         .envs(backup::variables(dir, desired))
-        .envs(operator_plan::custody::Custody::of(cluster.restore.as_ref()).variables())
+        .envs(planner::custody::Custody::of(cluster.restore.as_ref()).variables())
         .envs([super::files::variable(dir)])
         .stdin(Stdio::null())
         .stdout(output)
@@ -168,7 +168,7 @@ mod tests {
 
     use cell_types::{Incarnation, VolumeId};
     use clap::Parser;
-    use operator_plan::Recovery;
+    use planner::Recovery;
 
     use super::*;
     use crate::cli::{Cli, Command as Cmd};

@@ -6,8 +6,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use cell_types::ReplicaName;
-use operator_plan::{Action, ConditionKind, Health, Verb};
 use operator_terminal::amount::counted;
+use planner::{Action, ConditionKind, Health, Verb};
 use tokio::time::Instant;
 
 use super::background_writer::BackgroundWriter;
@@ -169,7 +169,7 @@ impl<W: Write> Report<W> {
 
 #[cfg(test)]
 mod tests {
-    use operator_plan::{Condition, action::Gate};
+    use planner::{Condition, action::Gate};
 
     use super::*;
 
@@ -214,7 +214,7 @@ mod tests {
         let mut report = Report::new(Vec::new());
         let verb = Verb::Blocked {
             gate: Gate::QuorumLost,
-            object: operator_plan::Object::Cell("c0".parse().unwrap()),
+            object: planner::Object::Cell("c0".parse().unwrap()),
             remedy: "Put it back".into(),
         };
         for _ in 0..3 {

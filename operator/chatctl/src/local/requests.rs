@@ -1,11 +1,11 @@
 //! Handles control requests: validates each against the latest observation, persists the change, and responds.
 
-use operator_plan::{Action, Desired, Observed, rebalance, restore};
+use planner::{Action, Desired, Observed, rebalance, restore};
 
 use super::control::{Request, Response};
 use super::execute::{self, Executor};
 use super::{capacity, move_list, spec_changes};
-use operator_plan::manual_moves::RequestedMove;
+use planner::manual_moves::RequestedMove;
 
 #[derive(Debug, thiserror::Error)]
 enum Error {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::Context;
 use cell_types::{Era, KeyRange, UserId};
-use operator_plan::restore::Restore;
+use planner::restore::Restore;
 use tokio::task::{JoinHandle, spawn_local};
 
 use super::cells::LocalCells;

@@ -4,8 +4,8 @@ use std::net::IpAddr;
 
 use cell_admin::rotation::TOKEN_KEY_LEN_MIN;
 use crds::chat_cluster::Spec;
-use operator_plan::Desired;
-use operator_plan::key_set::{self, KeySet};
+use planner::Desired;
+use planner::key_set::{self, KeySet};
 
 #[derive(Debug, thiserror::Error)]
 #[error(

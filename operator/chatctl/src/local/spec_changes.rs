@@ -2,8 +2,8 @@
 
 use cell_types::{CellName, KeyRange};
 use crds::chat_cluster::Spec;
-use operator_plan::manual_moves::{has_owners, keeps_ranges};
-use operator_plan::{Desired, Observed, Verb, plan};
+use planner::manual_moves::{has_owners, keeps_ranges};
+use planner::{Desired, Observed, Verb, plan};
 
 use super::capacity::{self, TooManyCells};
 
@@ -26,7 +26,7 @@ pub(crate) enum Refusal {
     #[error(transparent)]
     TooManyCells(#[from] TooManyCells),
     #[error(transparent)]
-    Spec(#[from] operator_plan::Error),
+    Spec(#[from] planner::Error),
 }
 
 fn list(cells: &[CellName]) -> String {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cell_admin::user_token::{self, Signer};
 use cell_types::UserId;
-use operator_plan::key_set::KeySet;
+use planner::key_set::KeySet;
 
 use super::clock;
 use super::cluster_file::{self, ClusterFile};

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cell_types::{CellName, MoveStatus, ReplicaName, ReplicaStatus, Role};
-use operator_plan::manual_moves::{Ownership, RequestedMove, owned_by, unowned};
-use operator_plan::{Desired, Health, Observed, Process, assess_every_cell};
+use planner::manual_moves::{Ownership, RequestedMove, owned_by, unowned};
+use planner::{Desired, Health, Observed, Process, assess_every_cell};
 
 use super::admin_clients::AdminClients;
 use super::cluster_file::ClusterFile;

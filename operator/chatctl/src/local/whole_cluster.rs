@@ -9,9 +9,9 @@ use cell_types::restore::StoreUse;
 use crds::backup::Platform;
 use crds::backup_settings::{self, ClusterSettings};
 use crds::chat_cluster::Spec;
-use operator_plan::names::number_after;
-use operator_plan::restore::Restore;
-use operator_plan::{Desired, RestoreFrom};
+use planner::names::number_after;
+use planner::restore::Restore;
+use planner::{Desired, RestoreFrom};
 use serde_json::json;
 
 use super::cluster_file::ClusterFile;
@@ -130,7 +130,7 @@ pub(crate) async fn complete(dir: &DataDir, mut options: StartOptions) -> anyhow
 /// directory usable for a restore.
 async fn refuse_used_store(desired: &Desired) -> anyhow::Result<()> {
     let (Some(backup), Some(Ok(source))) = (&desired.backup, backup::open(desired)) else { return Ok(()) };
-    let StoreUse::Occupied(cluster) = cell_server::durability::offline::store_use(&source).await else { return Ok(()) };
+    let StoreUse::Occupied(cluster) = cell_server::process::offline::store_use(&source).await else { return Ok(()) };
     bail!(
         "{store} holds a backup of the cluster `{cluster}`, so this cluster does not start empty. To restore it, run `chatctl restore \
          --store {store} --key-file FILE` first, or add spec.restore with the same store. To start empty, name an empty store",

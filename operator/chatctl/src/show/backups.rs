@@ -1,7 +1,7 @@
 //! Backups and the newest restore in the status table.
 
-use operator_plan::view;
 use operator_terminal::table::align;
+use planner::view;
 
 use crate::local::view::View;
 

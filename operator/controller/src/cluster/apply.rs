@@ -21,7 +21,7 @@ use kube::api::{DeleteParams, DynamicObject, EvictParams, Patch, PatchParams, Po
 use kube::core::{ApiResource, GroupVersionKind, Status};
 use kube::{Api, ResourceExt};
 use operator_admin_bridge::Call;
-use operator_plan::Verb;
+use planner::Verb;
 use serde_json::{Value, json};
 
 use crate::cluster::apply::admission::Refusal;

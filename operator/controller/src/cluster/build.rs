@@ -31,7 +31,7 @@ use crds::status::Rebalance;
 use k8s_openapi::jiff::Timestamp;
 use kube::{Resource, ResourceExt};
 use operator_admin_bridge::Call;
-use operator_plan::{Action, Observed, Policy, Verb};
+use planner::{Action, Observed, Policy, Verb};
 
 use crate::cluster::apply::erasures::Erasure;
 use crate::cluster::apply::orders::{self, Task};
@@ -100,7 +100,7 @@ pub(crate) fn build(
     let gateways = Gateways::of(&names, existing, &statuses);
     let patience = Timing { now, replace_after: spec.replace_after };
     let mut observed = observe::observe(&spec.names, existing, &cluster_state, statuses, patience);
-    let of_replicas = operator_plan::levels(&observed);
+    let of_replicas = planner::levels(&observed);
     let of_all = gateways.limit(of_replicas, &spec.pods.image);
     let levels = upgrade::follow(&before, &spec.desired, &observed, of_all, now);
     observed.is_finalize_deferred = levels.remaining.is_some() || of_all != of_replicas;
@@ -112,7 +112,7 @@ pub(crate) fn build(
     if rebalance.as_ref().is_some_and(|rebalance| !rebalance.done) {
         spec.desired.begin_rebalancing();
     }
-    let planned = operator_plan::plan(&spec.desired, &observed);
+    let planned = planner::plan(&spec.desired, &observed);
     let (mut actions, mut range_moves) =
         range_moves::join(&spec.desired, &observed, &existing.range_moves, planned, now);
     let now_s = now.as_second().unsigned_abs();

@@ -26,7 +26,7 @@ use std::time::Duration;
 use crds::status::Reason;
 use futures_util::future::BoxFuture;
 use kube::runtime::controller::Action;
-use operator_plan::Verb;
+use planner::Verb;
 use tokio::time::Instant;
 
 pub use apply::erasures::Erasures;
@@ -218,7 +218,7 @@ async fn check_cached(scope: Scope<'_>, mut existing: ClusterObjects) -> Cached 
 }
 
 fn requeue_after(plan: &Plan) -> Duration {
-    let interval = |action: &operator_plan::Action| match action.verb {
+    let interval = |action: &planner::Action| match action.verb {
         Verb::Blocked { .. } => REQUEUE_IDLE,
         Verb::Wait { .. } | Verb::RepeatErasure { .. } => REQUEUE_WAITING,
         _ => REQUEUE_BUSY,

@@ -17,8 +17,8 @@ use crds::resources::Requirements;
 use crds::status::Reason;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
-use operator_plan::restore::Restore;
-use operator_plan::{Desired, Policy};
+use planner::restore::Restore;
+use planner::{Desired, Policy};
 
 use crate::cluster::build::network::Network;
 use crate::cluster::context::Scope;
@@ -136,7 +136,7 @@ pub(crate) enum Error {
     #[error(transparent)]
     Backend(#[from] crds::backend::Error),
     #[error(transparent)]
-    Desired(#[from] operator_plan::Error),
+    Desired(#[from] planner::Error),
     #[error(transparent)]
     Resources(#[from] crds::resources::Error),
     #[error("{}", .0.to_string().replacen("spec.", "spec.gateway.", 1))]

@@ -10,7 +10,7 @@ use crds::{ChatCellObject, ChatClusterObject};
 use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
 use operator_commands::restore::RestoreFlags;
-use operator_plan::restore::Order;
+use planner::restore::Order;
 use serde_json::{Value, json};
 
 use super::waiting::{State, refuse_if_paused, wait, why_halted};

@@ -7,8 +7,9 @@ use proptest::test_runner::RngSeed;
 
 use super::*;
 use crate::BatchLimits;
+use crate::cell::stored::Setting;
+use crate::mailboxes::stored::Message;
 use crate::record::*;
-use crate::stored::{Message, Setting};
 use crate::tests::test_cell::members;
 
 const USERS: [&str; 3] = ["alice", "u1", "u2"];

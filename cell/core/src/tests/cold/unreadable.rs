@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::cold::Thawing;
+use crate::messages::row::message::MessageBlock;
 use crate::record::*;
-use crate::row::MessageBlock;
 use crate::tests::changes::*;
 
 /// Alice's 640 sealed messages, and three that are hot.

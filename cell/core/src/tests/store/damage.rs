@@ -17,7 +17,7 @@ const PAGE: u64 = 4_096;
 fn uncached(memory: &Memory) -> Arc<Disk> {
     Disk::open(
         Database::builder().set_cache_size(0).create_with_backend(memory.clone()).unwrap(),
-        &crate::store::schema::SCHEMA,
+        &crate::state::schema::SCHEMA,
     )
     .unwrap()
 }

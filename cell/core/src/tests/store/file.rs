@@ -9,8 +9,8 @@ use cell_types::KeyRange;
 
 use super::{stored, table};
 use crate::State;
-use crate::store::RowKey;
-use crate::store::schema::SCHEMA;
+use crate::state::key::RowKey;
+use crate::state::schema::SCHEMA;
 use crate::tests::test_cell::{Memory, TestCell, user};
 
 fn put(memory: &Memory, part: Part, key: &[u8], value: &[u8]) {

@@ -10,10 +10,15 @@ use cell_store::{Item, Row, codec};
 use cell_types::{Cseq, Eseq, MessageId, Useq};
 use proptest::prelude::*;
 
-use crate::row::{MailboxBlock, MessageBlock, MessageRef, NewMessage, PushKey};
-use crate::store::{RowKey, Table};
-use crate::stored::{MailboxEntry, MailboxKind, Message, MessageFlags};
+use crate::mailboxes::row::mailbox::MailboxBlock;
+use crate::mailboxes::stored::{MailboxEntry, MailboxKind, Message};
+use crate::messages::extras::MessageFlags;
+use crate::messages::row::message::{MessageBlock, NewMessage};
+use crate::messages::row::message_ref::MessageRef;
+use crate::state::key::RowKey;
+use crate::state::table::Table;
 use crate::tests::test_cell::*;
+use crate::users::row::push::PushKey;
 
 fn message((index, len): (usize, &usize)) -> Message {
     Message {

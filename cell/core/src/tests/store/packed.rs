@@ -11,9 +11,9 @@ use redb::{Database, ReadableDatabase, StorageBackend};
 
 use super::{stored, table};
 use crate::State;
+use crate::messages::view::HistoryPage;
 use crate::record::*;
 use crate::tests::test_cell::*;
-use crate::view::HistoryPage;
 
 const MAILBOX: u8 = 2;
 const LONG_BODY: u8 = 9;

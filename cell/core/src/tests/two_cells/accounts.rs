@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::Admission;
-use crate::stored::{Profile, ProfileFields};
+use crate::users::profile::{Profile, ProfileFields};
 
 #[test]
 fn a_profile_a_ban_and_a_running_erasure_move_with_their_user() {

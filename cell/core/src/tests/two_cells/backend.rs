@@ -2,11 +2,13 @@
 
 use super::retention::{age, mailbox, short};
 use super::*;
+use crate::cell::stored::Setting;
+use crate::mailboxes::row::outbox::OutboxKey;
+use crate::mailboxes::summary::ConversationSummary;
+use crate::messages::row::message::MessageBlockKey;
+use crate::messages::view::HistoryPage;
 use crate::record::*;
-use crate::row::{MessageBlockKey, OutboxKey};
-use crate::store::RowKey;
-use crate::stored::Setting;
-use crate::view::{ConversationSummary, HistoryPage};
+use crate::state::key::RowKey;
 
 /// Each cell is the home of two of them.
 const FOUR: [&str; 4] = ["alice", "bob", "carol", "dave"];

@@ -1,7 +1,7 @@
 //! Copies that take long, and copies that are aborted.
 
 use super::*;
-use crate::transfer::{StagedRow, weigh};
+use crate::ranges::reader::{StagedRow, weigh};
 
 /// A move of the lower half, which has one conversation, to the second cell.
 struct Copying {

@@ -86,7 +86,9 @@ fn the_users_messages_are_erased_for_all_and_other_messages_stay() {
     for peer in ["bob", "carol", "dave"] {
         let home = two.home(direct("alice", peer).home());
         assert_eq!(home.messages(peer, "alice"), ["1 (deleted)", "2 kept"]);
-        assert!(home.page(peer, "alice", crate::view::HistoryPage::Newest, 9).messages[1].reactions.is_empty());
+        assert!(
+            home.page(peer, "alice", crate::messages::view::HistoryPage::Newest, 9).messages[1].reactions.is_empty()
+        );
         assert_eq!(home.messages("alice", peer), [""; 0]);
     }
     two.cells.iter_mut().for_each(TestCell::sweep);
@@ -179,8 +181,10 @@ fn an_erasure_leaves_groups_and_covers_former_groups_too() {
         two.deliver(1);
         assert!(mailbox(&mut two, "bob").is_empty());
         let state = &two.home(conversation.home()).state;
-        let seen =
-            state.history(&user("alice"), conversation, crate::view::HistoryPage::Newest, 9, 9_999).unwrap().unwrap();
+        let seen = state
+            .history(&user("alice"), conversation, crate::messages::view::HistoryPage::Newest, 9, 9_999)
+            .unwrap()
+            .unwrap();
         assert_eq!(seen.messages.iter().map(|message| message.body.is_some()).collect::<Vec<_>>(), [false, true]);
         assert_eq!(state.members(&user("alice"), conversation, None).unwrap().unwrap().items.len(), 2);
 

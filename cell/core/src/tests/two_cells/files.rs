@@ -28,5 +28,5 @@ fn attached_unattached_and_discarded_files_move_with_their_conversation() {
     target.crash_and_replay();
     assert_eq!([deleted, attached, unattached].map(|file| target.has_file(id, file)), [false, true, true]);
     assert_eq!(target.discarded(), [deleted]);
-    assert!(target.state.tables.uploading.has(&crate::row::Uploading(user("alice").key(), id)));
+    assert!(target.state.tables.uploading.has(&crate::files::row::Uploading(user("alice").key(), id)));
 }

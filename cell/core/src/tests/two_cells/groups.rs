@@ -4,9 +4,10 @@ mod former;
 mod lagging;
 
 use super::*;
+use crate::mailboxes::stored::MailboxKind;
+use crate::mailboxes::summary::ConversationSummary;
+use crate::mailboxes::view::MailboxPage;
 use crate::record::*;
-use crate::stored::MailboxKind;
-use crate::view::{ConversationSummary, MailboxPage};
 
 /// Some of them have the same home cell as Alice's group, and some do not.
 const OTHERS: [&str; 3] = ["bob", "carol", "dave"];
@@ -247,7 +248,10 @@ fn a_rejoined_member_gets_the_member_count_of_that_time() {
     fixture.change(MemberChange::Remove);
     fixture.change(MemberChange::Add);
     for name in OTHERS {
-        assert!(matches!(fixture.listed(name).with, crate::view::Counterpart::Group { members: 4, .. }), "{name}");
+        assert!(
+            matches!(fixture.listed(name).with, crate::mailboxes::summary::Counterpart::Group { members: 4, .. }),
+            "{name}"
+        );
     }
 }
 

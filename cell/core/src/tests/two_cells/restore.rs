@@ -9,8 +9,9 @@ use cell_types::restore::{RestoreStage, RestoreStep, Revocation};
 
 use super::*;
 use crate::NewEra;
-use crate::stored::Identity;
-use crate::view::{ConversationSummary, Counterpart, HistoryPage};
+use crate::cell::stored::Identity;
+use crate::mailboxes::summary::{ConversationSummary, Counterpart};
+use crate::messages::view::HistoryPage;
 
 /// The planner's state.
 #[derive(Default)]

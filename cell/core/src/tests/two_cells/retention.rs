@@ -4,8 +4,8 @@ use crate::record::*;
 use std::time::Duration;
 
 use super::*;
-use crate::stored::Setting;
-use crate::view::HistoryPage;
+use crate::cell::stored::Setting;
+use crate::messages::view::HistoryPage;
 
 const KEEP: Duration = Duration::from_secs(40 * 24 * 60 * 60);
 

@@ -3,8 +3,8 @@
 use super::erasing::{erase_from, holds, overview};
 use super::*;
 use crate::ConversationOverview;
+use crate::mailboxes::summary::Counterpart;
 use crate::record::*;
-use crate::view::Counterpart;
 
 /// Searches as the administration tools do.
 pub(super) fn search(two: &mut TwoCells, who: &str) -> Vec<ConversationOverview> {

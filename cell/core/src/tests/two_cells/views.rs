@@ -7,10 +7,12 @@ use std::time::Duration;
 use cell_types::*;
 
 use super::TwoCells;
+use crate::mailboxes::stored::MailboxKind;
+use crate::mailboxes::summary::ConversationSummary;
+use crate::mailboxes::view::MailboxPage;
+use crate::messages::view::{History, HistoryPage};
 use crate::record::*;
-use crate::stored::{ConversationSummary, MailboxKind};
 use crate::tests::test_cell::*;
-use crate::view::{History, HistoryPage, MailboxPage};
 use crate::{Command, Rejection, Reply};
 
 const FOUR: [&str; 4] = ["alice", "bob", "carol", "dave"];
@@ -102,7 +104,7 @@ impl TwoCells {
         self.home(id.home()).state.history(&user(name), id, page, limit, usize::MAX).unwrap()
     }
 
-    fn entries_of(&mut self, name: &str) -> Vec<crate::stored::MailboxEntry> {
+    fn entries_of(&mut self, name: &str) -> Vec<crate::mailboxes::stored::MailboxEntry> {
         let state = &self.home(user(name).placement()).state;
         let MailboxPage::Entries(entries) = state.mailbox(&user(name), Useq::ZERO, usize::MAX, usize::MAX).unwrap()
         else {
@@ -195,7 +197,7 @@ fn a_large_group_sends_one_state_in_five_seconds_and_the_last_one_is_current() {
     two.deliver(0);
 
     for name in FOUR {
-        let state = |entry: crate::stored::MailboxEntry| match entry.kind {
+        let state = |entry: crate::mailboxes::stored::MailboxEntry| match entry.kind {
             MailboxKind::Summary { summary, is_new: false } => Some((entry.at, summary.with)),
             _ => None,
         };
@@ -206,7 +208,7 @@ fn a_large_group_sends_one_state_in_five_seconds_and_the_last_one_is_current() {
         );
         assert_eq!(
             states.last().unwrap().1,
-            crate::stored::Counterpart::Group { name: "town".to_owned(), members: 304 }
+            crate::mailboxes::summary::Counterpart::Group { name: "town".to_owned(), members: 304 }
         );
     }
 }
@@ -264,7 +266,7 @@ fn a_change_to_a_message_from_when_the_group_was_small_reaches_the_devices() {
         for (cseq, change, counts) in [(1, edit, (3, 2)), (2, AmendKind::Delete, (2, 1))] {
             two.home(id.home()).apply(client(user("alice"), Amend::new(id, Cseq::new(cseq), change)));
             two.deliver(0);
-            let state = |entry: crate::stored::MailboxEntry| match entry.kind {
+            let state = |entry: crate::mailboxes::stored::MailboxEntry| match entry.kind {
                 MailboxKind::Summary { summary, .. } => Some((summary.unread, summary.mentions)),
                 _ => None,
             };

@@ -8,12 +8,13 @@ use cell_admin::users::{
 };
 use cell_api::{Json, Outcome, model};
 use cell_backup::{Note, NoteKind};
+use cell_core::mailboxes::Message;
+use cell_core::mailboxes::OwnSettings;
 use cell_core::record::{
     Action, Actor, Change, EraseConversation, EraseUser, ErasedUpto, FenceUser, ForgetConversation, ReplayPushes,
     RevokeTokens,
 };
-use cell_core::stored::{Message, Profile, ProfileFields};
-use cell_core::view::OwnSettings;
+use cell_core::users::{Profile, ProfileFields};
 use cell_core::{Attachment, Erased, Rejection, Reply, SentMessages, State};
 use cell_gateway::token::CLOCK_SKEW_MAX;
 use cell_protocol::{ErrorCode, Failure};
@@ -194,8 +195,8 @@ impl UserData {
 
     async fn dead_pushes(&self, user: UserId) -> Result<Vec<DeadPush>, Failure> {
         let dead = self.read(|state| state.dead_pushes(&user)).await?;
-        let push = |dead: cell_core::stored::DeadPush| {
-            let cell_core::stored::DeadPush { device, conversation, at, reason: why, .. } = dead;
+        let push = |dead: cell_core::users::DeadPush| {
+            let cell_core::users::DeadPush { device, conversation, at, reason: why, .. } = dead;
             DeadPush { device, conversation, at, why: why.into() }
         };
         Ok(dead.into_iter().map(push).collect())
@@ -286,7 +287,11 @@ fn page_of_messages(
             let with_body = with_body(&history.messages);
             (
                 Page {
-                    frame: convert::frame(convert::history(of, cell_core::view::HistoryPage::After(after), history)),
+                    frame: convert::frame(convert::history(
+                        of,
+                        cell_core::messages::HistoryPage::After(after),
+                        history,
+                    )),
                     next,
                 },
                 with_body,
@@ -318,8 +323,8 @@ pub(super) fn render_profile(user: UserId, stored: Profile) -> model::Profile {
 
 fn conversation(stored: cell_core::ConversationOverview) -> UserConversation {
     let with = match stored.with {
-        Some(cell_core::view::Counterpart::User(user)) => Counterpart::User(user),
-        Some(cell_core::view::Counterpart::Group { name, members }) => Counterpart::Group { name, members },
+        Some(cell_core::mailboxes::Counterpart::User(user)) => Counterpart::User(user),
+        Some(cell_core::mailboxes::Counterpart::Group { name, members }) => Counterpart::Group { name, members },
         None => Counterpart::Left,
     };
     let OwnSettings { blocked, mute_until, archived, marked, notify } = stored.own;

@@ -6,7 +6,7 @@ use cell_api::op::UserOp;
 use cell_api::{Json, Outcome};
 use cell_core::State;
 use cell_core::record::{Account, AccountChange, Actor, Change};
-use cell_core::stored::ProfileFields;
+use cell_core::users::ProfileFields;
 use cell_gateway::home::parse_cursor;
 use cell_protocol::limits::SERVER_FRAME_LEN_MAX;
 use cell_protocol::{ErrorCode, Failure};

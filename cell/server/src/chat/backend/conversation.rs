@@ -2,7 +2,7 @@
 
 use cell_api::op::{ConversationOp, HistoryPage, Json, Tail};
 use cell_api::{Outcome, model};
-use cell_core::view::{self, Description};
+use cell_core::messages::Description;
 use cell_core::{Rejection, ReportView, State};
 use cell_protocol::server::PageMore;
 use cell_types::{ConversationId, Cseq, Tag, Ttl};
@@ -85,11 +85,11 @@ async fn list_receipts(
 
 async fn list_messages(leader: &Leader, id: ConversationId, page: HistoryPage, limit: u32) -> Outcome {
     let page = match page {
-        HistoryPage::Newest => view::HistoryPage::Newest,
-        HistoryPage::Before(cseq) => view::HistoryPage::Before(cseq),
-        HistoryPage::After(cseq) => view::HistoryPage::After(cseq),
-        HistoryPage::Around(cseq) => view::HistoryPage::Around(cseq),
-        HistoryPage::Since(eseq) => view::HistoryPage::Since(eseq),
+        HistoryPage::Newest => cell_core::messages::HistoryPage::Newest,
+        HistoryPage::Before(cseq) => cell_core::messages::HistoryPage::Before(cseq),
+        HistoryPage::After(cseq) => cell_core::messages::HistoryPage::After(cseq),
+        HistoryPage::Around(cseq) => cell_core::messages::HistoryPage::Around(cseq),
+        HistoryPage::Since(eseq) => cell_core::messages::HistoryPage::Since(eseq),
     };
     let history = leader.read_confirmed(|state| state.retained_history(id, page, limit as usize, HISTORY_BYTES_MAX));
     Ok(Json::of(&convert::history_json(id, page, history.await?)))

@@ -4,8 +4,10 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use cell_api::model::{Profile, Raw};
-use cell_core::stored::{Amendment, MailboxEntry, MailboxKind, Message};
-use cell_core::view::{ConversationPage, FreshReason, History, HistoryNotice, HistoryPage, OwnSettings};
+use cell_core::mailboxes::OwnSettings;
+use cell_core::mailboxes::{Amendment, MailboxEntry, MailboxKind, Message};
+use cell_core::mailboxes::{ConversationPage, FreshReason};
+use cell_core::messages::{History, HistoryNotice, HistoryPage};
 use cell_core::{Page, ReadUpto, SentMessages};
 use cell_protocol::server::{MemberView, PageMore, ReceiptView};
 use cell_protocol::write_server::write_page;

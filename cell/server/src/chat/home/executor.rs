@@ -26,7 +26,7 @@ use super::files::Attachments;
 use super::leader::Leader;
 use super::pacing::{Cost, Limits, Pacing};
 use super::refusal::{OVERLOADED_RETRY_MS, disk_full, refusal, rejected, stopped, unavailable};
-use crate::cluster::delivery::Dispatcher;
+use crate::chat::delivery::Dispatcher;
 use crate::common::shares::Shares;
 use crate::durability::cold;
 

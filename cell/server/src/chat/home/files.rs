@@ -3,7 +3,6 @@
 mod check;
 mod deletion;
 mod owner;
-pub(crate) mod trash;
 
 use std::sync::Arc;
 

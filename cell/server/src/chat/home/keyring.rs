@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cell_core::Command;
+use cell_core::cell::SigningKey;
 use cell_core::record::RetireSigningKey;
-use cell_core::stored::SigningKey;
 use cell_raft::Replica;
 use cell_raft::seams::Entropy;
 use cell_types::{Backoff, Timestamp};

@@ -7,9 +7,9 @@
 use std::mem::take;
 use std::sync::Arc;
 
-use cell_core::stored::OwnedRange;
 use cell_gateway::home::FromHome;
 use cell_raft::runtime::{run_blocking, spawn};
+use cell_types::OwnedRange;
 use cell_types::{Era, KeyRange, PlacementKey};
 use tokio::task::yield_now;
 use tokio::time::Instant;

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use cell_core::stored::OwnedRange;
+use cell_types::OwnedRange;
 use cell_types::{KeyRange, PlacementKey, RangeLoad};
 use tokio::time::Instant;
 

@@ -11,7 +11,6 @@ mod files;
 pub mod leader;
 mod profiles;
 mod sessions;
-pub(crate) use self::files::trash;
 
 mod inline;
 mod keyring;

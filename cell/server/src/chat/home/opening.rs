@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cell_core::view::{FreshReason, SessionStart};
+use cell_core::mailboxes::{FreshReason, SessionStart};
 use cell_core::{Admission, State};
 use cell_gateway::home::{FromHome, Open, OpenFrom, Opened, SessionId, SubscriptionKind};
 use cell_protocol::WhyFresh;
@@ -236,7 +236,7 @@ fn plan(open: &Open, opening: SessionStart) -> Plan {
 
 #[cfg(test)]
 mod tests {
-    use cell_core::view::ConversationPage;
+    use cell_core::mailboxes::ConversationPage;
     use cell_types::{Audience, HistoryEpoch, Timestamp};
 
     use super::*;

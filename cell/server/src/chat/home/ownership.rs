@@ -1,7 +1,7 @@
 //! Tracks since when this leader has been the home of a user. Before that, the user may have been connected without its
 //! knowledge. It performs no I/O.
 
-use cell_core::stored::OwnedRange;
+use cell_types::OwnedRange;
 use cell_types::{KeyRange, PlacementKey};
 use tokio::time::Instant;
 

@@ -10,7 +10,7 @@
 
 use std::time::Duration;
 
-use cell_core::stored::OwnedRange;
+use cell_types::OwnedRange;
 use cell_types::{KeyRange, PlacementKey};
 use tokio::time::Instant;
 

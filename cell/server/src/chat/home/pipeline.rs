@@ -17,8 +17,8 @@ pub(super) mod screen;
 use std::sync::Arc;
 
 use cell_core::Reply;
+use cell_core::messages::HistoryPage;
 use cell_core::record::{Action, Change, SendMessage};
-use cell_core::view::HistoryPage;
 use cell_gateway::home::{FromHome, HomeCommand, RequestId};
 use cell_protocol::{Answer, Failure};
 use cell_raft::runtime::spawn;

@@ -4,10 +4,11 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use cell_core::Effect;
+use cell_core::mailboxes::{Amendment, MailboxKind};
 use cell_core::record::DeviceAck;
-use cell_core::stored::{Amendment, MailboxKind, OwnedRange};
 use cell_gateway::home::ToHome;
 use cell_raft::EffectSink;
+use cell_types::OwnedRange;
 use cell_types::{KeyRange, RangeLoad};
 use tokio::time::{Instant, sleep};
 
@@ -33,9 +34,9 @@ use super::settings::CellSettings;
 use super::signals::Signals;
 use super::streams::Streams;
 use super::sweeping::Sweeper;
+use crate::chat::delivery::Dispatcher;
 use crate::chat::pushes::{Pushes, may_lower_unread};
 use crate::cluster::calls::Host;
-use crate::cluster::delivery::Dispatcher;
 use crate::common::application::Subscription;
 use crate::common::capacity::Traffic;
 use crate::common::vital;

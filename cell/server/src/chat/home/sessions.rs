@@ -11,7 +11,7 @@ use std::collections::HashSet;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use cell_core::view::MailboxPage;
+use cell_core::mailboxes::MailboxPage;
 use cell_gateway::home::{FromHome, SessionId, SubscriptionKind};
 use cell_gateway::session::limits::HEARTBEAT_MS;
 use cell_protocol::{Answer, ErrorCode, Event, Failure};
@@ -31,8 +31,8 @@ use super::reply_sink::{LinkId, ReplySink};
 use super::scheduler::Scheduler;
 use super::table::{SessionKey, Table};
 use super::update_buffer::{DeviceUpdate, UpdateBuffer};
+use crate::chat::delivery::Dispatcher;
 use crate::chat::pushes::Pushes;
-use crate::cluster::delivery::Dispatcher;
 use crate::common::workers::{Worker, Workers};
 
 /// The most entries in one read of a mailbox. A whole window takes a few reads.

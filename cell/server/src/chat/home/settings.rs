@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use cell_core::stored::{Setting, Settings};
+use cell_core::cell::{Setting, Settings};
 use cell_core::{Command, State};
 use cell_protocol::Failure;
 use cell_types::{KeepDays, Level};

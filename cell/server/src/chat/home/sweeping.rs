@@ -6,8 +6,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use cell_core::cell::Settings;
 use cell_core::record::Sweep;
-use cell_core::stored::Settings;
 use cell_core::{Command, Reply, Scanned, State};
 use cell_raft::Unavailable;
 use cell_raft::runtime::run_blocking;

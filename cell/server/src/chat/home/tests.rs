@@ -7,10 +7,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cell_core::ranges::RangeDigest;
 use cell_core::record::{
     AbortMove, Actor, Block, Change, FreezeRange, InstallRange, MakeGroup, OfferRange, SplitRange, StartMove,
 };
-use cell_core::transfer::RangeDigest;
 use cell_core::{Command, Reply};
 use cell_gateway::home::{
     FromHome, HomeCommand, Open, OpenFrom, RequestId, SessionId, SubscriptionKind, ToHome, TraceId,
@@ -30,8 +30,8 @@ use tokio::time::{Instant, interval, timeout};
 use super::leader::Leader;
 use super::sessions::flush::SEEN_PARTS;
 use super::{Home, HomeSlot, Limits, LinkId, ReplySink};
+use crate::chat::delivery::Dispatcher;
 use crate::cluster::calls::{self, Call, CopyAdmission};
-use crate::cluster::delivery::Dispatcher;
 use crate::cluster::gossip::{self, DescriptorSet};
 use crate::cluster::peers::{LocalIdentity, Mesh};
 use crate::cluster::rpc::Router;

@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use cell_core::stored::MailboxKind;
+use cell_core::mailboxes::MailboxKind;
 use cell_types::{DeviceId, Notice, UserKey};
 use tokio::time::Instant;
 
@@ -30,7 +30,7 @@ pub(super) struct Badges {
 /// Whether a new mailbox entry can lower its user's count. A `Message` can too, if it is the user's own reply, but
 /// clients mark a conversation as read when they show it.
 pub(crate) fn may_lower_unread(entry: &MailboxKind) -> bool {
-    use cell_core::stored::Amendment::Deleted;
+    use cell_core::mailboxes::Amendment::Deleted;
     matches!(
         entry,
         MailboxKind::Read { .. }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use cell_api::op::{ConversationOp, Request, SearchStep};
 use cell_core::scan::{Mention, Mentions, ScanResult};
-use cell_core::view::{MutedGroup, PushItem};
+use cell_core::users::{MutedGroup, PushItem};
 use cell_protocol::{ErrorCode, Failure, SearchFilter};
 use cell_raft::Replica;
 use cell_types::{ConversationId, UserId, UserKey};

@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use cell_api::op::{ConversationOp, Request};
-use cell_core::stored::Message;
-use cell_core::view::PushItem;
+use cell_core::mailboxes::Message;
+use cell_core::users::PushItem;
 use cell_protocol::{ErrorCode, Failure};
 use cell_push::Notification;
 use cell_raft::Replica;

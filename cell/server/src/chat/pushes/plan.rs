@@ -4,10 +4,11 @@ use cell_types::{MediaType, PushChoice, PushRegistration};
 use jiff::tz::TimeZone;
 use std::time::Duration;
 
-use cell_core::content;
-use cell_core::stored::Message;
-use cell_core::stored::PushDevice;
-use cell_core::view::{Counterpart, PendingPushes, PushItem};
+use cell_core::mailboxes::Counterpart;
+use cell_core::mailboxes::Message;
+use cell_core::messages::content;
+use cell_core::users::PushDevice;
+use cell_core::users::{PendingPushes, PushItem};
 use cell_push::{Notification, Origin, Sender, Text};
 use cell_types::{Timestamp, Useq, UserId};
 
@@ -202,7 +203,7 @@ mod tests {
             revision: 0,
             re: None,
             reactions: Vec::new(),
-            flags: cell_core::stored::MessageFlags::default(),
+            flags: cell_core::messages::MessageFlags::default(),
             exp: None,
         };
         let with = Counterpart::User("alice".parse().unwrap());

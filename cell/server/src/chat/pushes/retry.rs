@@ -3,7 +3,7 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
-use cell_core::stored::PushDevice;
+use cell_core::users::PushDevice;
 use cell_types::{Useq, UserKey};
 use tokio::time::Instant;
 

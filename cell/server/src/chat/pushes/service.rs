@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use cell_core::record::{SettlePushes, SettledPush};
-use cell_core::stored::{DeadPush, PushDevice};
-use cell_core::view::{PendingPushes, PushItem};
+use cell_core::users::{DeadPush, PushDevice};
+use cell_core::users::{PendingPushes, PushItem};
 use cell_core::{Command, State};
 use cell_push::{Badge, Notification, Outcome};
 use cell_raft::Replica;

@@ -6,7 +6,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
 use cell_api::model::{Raw, raw};
-use cell_core::view::LoggedEvent;
+use cell_core::messages::LoggedEvent;
 use cell_core::{EventRun, NumberedEvent};
 use cell_types::backend::{EventType, SubscriptionName};
 use cell_types::{
@@ -161,7 +161,7 @@ fn details((conversation, eseq): (ConversationId, Eseq), logged: &LoggedEvent) -
             reason: *reason,
             report: cell_api::model::ReportId(conversation, eseq).to_string(),
         },
-        LoggedEvent::Relabelled(name, cell_core::stored::Labels { key, data, tags, rules }) => Details::Labels {
+        LoggedEvent::Relabelled(name, cell_core::mailboxes::Labels { key, data, tags, rules }) => Details::Labels {
             name: name.as_deref(),
             key: key.as_deref(),
             data: data.as_ref().map(raw),

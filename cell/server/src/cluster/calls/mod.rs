@@ -10,8 +10,8 @@ mod client;
 mod serve;
 
 use bytes::Bytes;
+use cell_core::ranges::CopyProgress;
 use cell_core::record::DeliveryAck;
-use cell_core::transfer::CopyProgress;
 use cell_core::{Command, Reply};
 use cell_types::{Claim, Level, ReplicaName, UserId};
 use serde::{Deserialize, Serialize};

@@ -209,8 +209,8 @@ fn to_response(replies: Vec<Result<Reply, Unavailable>>) -> Response {
 
 #[cfg(test)]
 mod tests {
+    use cell_core::mailboxes::Lineage;
     use cell_core::record::{Acknowledge, ApplyDeliveries, DeliveryKind, DeliveryRecord};
-    use cell_core::stored::Lineage;
     use cell_types::{ConversationId, Cseq, Epoch, KeyRange, Useq, UserId};
 
     use super::*;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cell_core::State;
-use cell_core::stored::SigningKey;
+use cell_core::cell::SigningKey;
 use cell_raft::{Replica, Role};
 use cell_types::restore::RestoreStage;
 use cell_types::{CellName, Claim, Era, KeyRange, ReplicaName};

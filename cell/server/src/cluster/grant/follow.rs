@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cell_core::stored::SigningKey;
+use cell_core::cell::SigningKey;
 use cell_raft::seams::{Clock, Connection, Entropy};
 use cell_types::{Level, ReplicaName, Timestamp};
 use tokio::sync::watch;

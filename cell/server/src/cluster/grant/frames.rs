@@ -1,6 +1,6 @@
 //! A replica's response to a gateway's request for a grant.
 
-use cell_core::stored::SigningKey;
+use cell_core::cell::SigningKey;
 use cell_types::{CellName, Era, Level, Timestamp};
 use serde::{Deserialize, Serialize};
 

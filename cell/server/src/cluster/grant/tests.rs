@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cell_core::stored::SigningKey;
+use cell_core::cell::SigningKey;
 use cell_raft::seams::{Clock, Connection, Entropy, Wire};
 use cell_types::{Era, Incarnation, Level, ReplicaName, Timestamp};
 use futures_util::future::BoxFuture;

@@ -12,9 +12,9 @@ use super::error::Error;
 use super::leader::{Leader, RETRY_PAUSE, TICK};
 use super::ledger::Task;
 use super::session::Session;
-use crate::chat::home::trash;
 use crate::common::application::{Files, UncopiedUpload};
 use crate::durability::restore::Uploads;
+use crate::durability::trash;
 
 /// The interval between comparisons of all files with their copies.
 const PERIOD: Duration = Duration::from_secs(3_600);

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cell_backup::{ClusterSettings, Code, Holder, State};
-use cell_core::stored::OwnedRange;
+use cell_types::OwnedRange;
 use cell_types::restore::{BackupProblem, BackupProgress, BackupStatus, Verification};
 use cell_types::{Level, ReplicaName, Timestamp};
 use tokio::time::Instant;

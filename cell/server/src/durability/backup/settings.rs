@@ -10,7 +10,7 @@ use super::leader::{Leader, RETRY_PAUSE, TICK};
 use super::ledger::Task;
 use super::session::Session;
 use super::{Parts, Settings};
-use crate::chat::home::trash::is_first_cell;
+use crate::durability::trash::is_first_cell;
 
 pub(super) async fn run(leader: &Leader, session: &Session) -> Infallible {
     loop {

@@ -18,11 +18,11 @@ use tokio::time::{Instant, sleep};
 
 use super::{Destination, Settings, Stores};
 use crate::chat::accounts::data::UserData;
-use crate::cluster::mover::MoveRate;
 use crate::cluster::peers::LocalIdentity;
 use crate::process::assembly::{Assembly, CrossCellOptions, Limits, Machine};
 use crate::process::os::entropy::SystemEntropy;
 use crate::process::os::volume::FolderVolume;
+use crate::routing::mover::MoveRate;
 
 const UID: u128 = 1;
 

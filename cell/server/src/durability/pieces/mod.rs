@@ -15,9 +15,9 @@ use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use cell_backup::store::Cause;
-use cell_core::stored::OwnedRange;
 use cell_raft::runtime::run_blocking;
 use cell_raft::seams::{Connection, Volume};
+use cell_types::OwnedRange;
 use cell_types::{CellName, ReplicaName};
 
 use self::holders::Outages;

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
-use cell_core::stored::OwnedRange;
+use cell_types::OwnedRange;
 use tokio::time::Instant;
 
 /// A restore to a point in time is precise to a few seconds, so the source of a move keeps its copy for this long beyond the backup.

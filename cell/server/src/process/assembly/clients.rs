@@ -12,9 +12,9 @@ use tokio::sync::watch;
 use crate::chat::transfer::Transfers;
 use crate::cluster::gossip::{DescriptorSet, OtherKeys};
 use crate::cluster::tokens;
-use crate::cluster::uplink::Uplink;
 use crate::common::cell_view::CellView;
 use crate::common::vital;
+use crate::routing::uplink::Uplink;
 
 pub(super) struct Parts {
     /// The cell of this process's replica, if it has one.

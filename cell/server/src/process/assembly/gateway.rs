@@ -15,12 +15,12 @@ use crate::cluster::gossip::{self, DescriptorSet};
 use crate::cluster::grant::{Contact, Grants};
 use crate::cluster::peers::{LocalIdentity, Mesh};
 use crate::cluster::rpc::Router;
-use crate::cluster::uplink::{Inbound, Uplink};
 use crate::common::application::Files;
 use crate::common::health::{self, Health};
 use crate::common::meters::Meters;
 use crate::common::vital;
 use crate::process::stop;
+use crate::routing::uplink::{Inbound, Uplink};
 
 /// The machine's resources that a gateway uses.
 #[derive(Clone)]

@@ -18,8 +18,8 @@ use tokio::sync::watch;
 use tracing_appender::non_blocking::ErrorCounter;
 
 use self::writer::MetricWriter;
+use crate::chat::delivery::Dispatcher;
 use crate::chat::home::Home;
-use crate::cluster::delivery::Dispatcher;
 use crate::common::workers::Workers;
 use crate::durability::backup::Backups;
 use crate::process::assembly::{Assembly, GatewayAssembly};

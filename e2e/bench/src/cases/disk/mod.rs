@@ -6,8 +6,8 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cell_core::messages::HistoryPage;
 use cell_core::record::{Actor, Change, *};
-use cell_core::view::HistoryPage;
 use cell_core::{Batch, Command, LogPosition, Reply, State};
 use cell_types::*;
 

@@ -8,8 +8,8 @@ use cell_admin::Admin;
 use cell_server::durability::backup::{Destination, Settings};
 use cell_types::{CellName, Era, KeyRange, UserId};
 use operator_admin_bridge::check_order;
-use operator_plan::restore::{Order, Restore};
-use operator_plan::{Backup, Recovery, Verb};
+use planner::restore::{Order, Restore};
+use planner::{Backup, Recovery, Verb};
 
 use super::{Planner, call_admin};
 use crate::cluster::Cluster;
@@ -38,7 +38,7 @@ impl Cluster {
 
     /// Turns cold storage on, for the processes that start from now on.
     pub fn seal_into(&self, settings: &cell_server::durability::cold::Settings) {
-        let cold = operator_plan::ColdStorage {
+        let cold = planner::ColdStorage {
             store: settings.name.clone(),
             endpoint: None,
             region: None,

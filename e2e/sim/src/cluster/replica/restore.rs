@@ -2,7 +2,7 @@
 
 use cell_server::durability::backup::{self, Stores};
 use cell_types::{CellIdentity, Incarnation};
-use operator_plan::Recovery;
+use planner::Recovery;
 
 use super::Replica;
 use crate::cluster::CLUSTER;

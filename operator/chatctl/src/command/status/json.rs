@@ -3,11 +3,11 @@
 use std::net::SocketAddr;
 
 use cell_types::{CellName, ClusterId, KeyRange, Level, MoveStatus, ReplicaName, Role};
-use operator_plan::capacity::{self, Capacity, CellUsage};
-use operator_plan::manual_moves::{Ownership, RequestedMove};
-use operator_plan::view::{self, CellBackup, ClusterBackup, RestoreStatus};
-use operator_plan::{Condition, Levels, ObservedCell, levels};
 use operator_terminal::amount::WHOLE;
+use planner::capacity::{self, Capacity, CellUsage};
+use planner::manual_moves::{Ownership, RequestedMove};
+use planner::view::{self, CellBackup, ClusterBackup, RestoreStatus};
+use planner::{Condition, Levels, ObservedCell, levels};
 use serde::Serialize;
 
 use crate::local::api;
@@ -226,7 +226,7 @@ impl MoveJson {
 #[cfg(test)]
 mod tests {
     use cell_types::MovePhase;
-    use operator_plan::assess_every_cell;
+    use planner::assess_every_cell;
 
     use super::*;
     use crate::local::example::{in_flight, observed, status};

@@ -7,8 +7,8 @@ use operator_terminal::table::align;
 use crate::local::api;
 use crate::local::view::View;
 use crate::show::{backups, moves};
-use operator_plan::manual_moves::{Ownership, unowned};
-use operator_plan::{Condition, ConditionKind, Levels, Policy, capacity, levels};
+use planner::manual_moves::{Ownership, unowned};
+use planner::{Condition, ConditionKind, Levels, Policy, capacity, levels};
 
 /// Whether to print a condition. Most are omitted while they are in their normal state.
 fn is_noteworthy(condition: &Condition, view: &View) -> bool {
@@ -31,7 +31,7 @@ pub(super) fn render(view: &View) -> Vec<Vec<String>> {
     }
     lines.extend(backups::summary(view).iter().map(|line| format!("  {line}")));
     lines.extend(
-        operator_plan::view::cold(&view.desired, &view.observed)
+        planner::view::cold(&view.desired, &view.observed)
             .map(|cold| format!("  {}", operator_terminal::amount::sealed(cold.messages, cold.bytes, &cold.store))),
     );
     let api = view.pids.keys().find_map(|replica| api::url(&view.cluster, replica));
@@ -121,7 +121,7 @@ fn ranges(owned: &[Ownership<'_>]) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use cell_types::Level;
-    use operator_plan::manual_moves::owned;
+    use planner::manual_moves::owned;
 
     use super::*;
     use crate::local::example::{observed, status};

@@ -8,8 +8,8 @@ mod path;
 use cell_types::{CellName, Era, KeyRange};
 use serde::{Deserialize, Serialize};
 
-use operator_plan::range_text;
-use operator_plan::restore::Order;
+use planner::range_text;
+use planner::restore::Order;
 
 pub(crate) use call::{Error, call};
 pub(crate) use listen::{Call, Control};

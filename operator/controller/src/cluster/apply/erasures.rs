@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
 use cell_types::{Era, KeyRange, UserId};
-use operator_plan::{Action, Verb};
+use planner::{Action, Verb};
 
 use crate::cluster::context::Scope;
 use crate::cluster::dereference::survey::Addresses;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use operator_plan::{Action, Verb};
+use planner::{Action, Verb};
 
 use crate::cluster::context::Scope;
 

@@ -16,9 +16,9 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::api::{Patch, PatchParams};
 use kube::{Resource, ResourceExt};
 use operator_admin_bridge::{CheckedOrder, check_order};
-use operator_plan::names::number_after;
-use operator_plan::restore::{self, Order, Phase, Refusal, Restore};
-use operator_plan::{Desired, Observed, recovery};
+use planner::names::number_after;
+use planner::restore::{self, Order, Phase, Refusal, Restore};
+use planner::{Desired, Observed, recovery};
 use serde_json::json;
 
 use crate::cluster::apply::write_cluster_state;

@@ -9,7 +9,7 @@ use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::jiff::SignedDuration;
 use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
-use operator_plan::ObservedCell;
+use planner::ObservedCell;
 use serde_json::{Value, json};
 
 use crate::cluster::apply::CONCURRENT_WRITES_MAX;

@@ -5,8 +5,8 @@ use crds::autoscaling::AutoscalingStatus;
 use crds::status::Status;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
-use operator_plan::Observed;
-use operator_plan::autoscale::{self, Decision, Outcome, Pending, State};
+use planner::Observed;
+use planner::autoscale::{self, Decision, Outcome, Pending, State};
 
 use crate::cluster::build::hibernation;
 use crate::cluster::context::Scope;

@@ -3,7 +3,7 @@
 //! The image may be of release 0.1.0, which exits on an unknown flag. Pass a new setting by an environment variable or
 //! a mounted file instead.
 
-use operator_plan::ReplicaFiles;
+use planner::ReplicaFiles;
 
 use crate::cluster::build::objects::{CLIENT_PORT, CellSet, METRICS_PORT, PEER_PORT, peer_address};
 use crate::cluster::validate::{Pods, ValidatedSpec};

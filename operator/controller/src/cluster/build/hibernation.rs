@@ -11,8 +11,8 @@ use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, OwnerReference};
 use k8s_openapi::jiff::SignedDuration;
 use kube::ResourceExt;
-use operator_plan::restore::Phase;
-use operator_plan::{Action, Observed, ObservedCell, Verb};
+use planner::restore::Phase;
+use planner::{Action, Observed, ObservedCell, Verb};
 use serde_json::json;
 
 use crate::cluster::apply::orders::Task;

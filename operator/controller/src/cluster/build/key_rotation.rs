@@ -12,7 +12,7 @@ use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::{Pod, Secret};
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use operator_plan::key_set::KeySet;
+use planner::key_set::KeySet;
 
 use crate::cluster::dereference::ClusterObjects;
 use crate::cluster::dereference::survey::Statuses;

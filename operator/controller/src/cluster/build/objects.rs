@@ -16,8 +16,8 @@ use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec}
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
-use operator_plan::Recovery;
-use operator_plan::custody::Custody;
+use planner::Recovery;
+use planner::custody::Custody;
 use serde::Serialize;
 use serde_json::Value;
 

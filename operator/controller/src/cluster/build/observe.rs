@@ -9,7 +9,7 @@ use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::jiff::Timestamp;
 use operator_admin_bridge::Observation;
-use operator_plan::{Observed, Process};
+use planner::{Observed, Process};
 
 use crate::cluster::build::pod::CONTAINER;
 use crate::cluster::build::sidecars;

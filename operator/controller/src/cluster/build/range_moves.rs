@@ -6,8 +6,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use kube::api::{ListParams, Patch, PatchParams};
 use kube::{Api, Client, ResourceExt};
-use operator_plan::manual_moves::{self, ManualMoves, RequestedMove, keeps_ranges, owners};
-use operator_plan::{Action, Desired, Observed, Verb};
+use planner::manual_moves::{self, ManualMoves, RequestedMove, keeps_ranges, owners};
+use planner::{Action, Desired, Observed, Verb};
 use serde_json::json;
 
 use crate::cluster::context::Scope;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use crds::status::{REBALANCE, REBALANCE_DRY_RUN, Rebalance};
-use operator_plan::{Desired, Observed, rebalance};
+use planner::{Desired, Observed, rebalance};
 
 /// The size of an object is limited.
 const STEPS_MAX: usize = 100;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use cell_types::{CellName, ReplicaName};
 use crds::pods::WhenScaled;
 use operator_admin_bridge::number_after;
-use operator_plan::{Action, Observed, ObservedCell, Restart, Verb};
+use planner::{Action, Observed, ObservedCell, Restart, Verb};
 use serde_json::Value;
 
 use crate::cluster::build::deletable::{Deletable, Delete, Kind};
@@ -133,7 +133,7 @@ pub(crate) fn translate(
     // The peer count does not drop with each leaving replica, because every change restarts all of them.
     let peers = |pods: u32| [1, 3, 5].into_iter().find(|size| *size >= pods.max(wanted)).unwrap_or(pods);
     let recovery = |cell: &CellName| steps.cluster_state.recoveries.get(cell).cloned();
-    let custody = operator_plan::custody::Custody::of(steps.cluster_state.restore.as_ref());
+    let custody = planner::custody::Custody::of(steps.cluster_state.restore.as_ref());
     let sets: Vec<CellSet> = pods
         .into_iter()
         .map(|(cell, pods)| CellSet { peers: peers(pods), recovery: recovery(&cell), custody, cell, pods })

@@ -7,7 +7,7 @@ use cell_types::Level;
 use crds::status::{Status, UpgradeStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
-use operator_plan::{Desired, Levels, Observed};
+use planner::{Desired, Levels, Observed};
 
 /// The feature levels as the status reports them, and the state of the waiting period.
 #[derive(Debug, PartialEq, Eq)]

@@ -12,8 +12,8 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::ConfigMap;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use operator_admin_bridge::{StoredBootstrap, number_after, number_of};
-use operator_plan::restore::{Restore, Source};
-use operator_plan::{BootstrapRecord, Recovery};
+use planner::restore::{Restore, Source};
+use planner::{BootstrapRecord, Recovery};
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::build::observe::{cell_of, is_recovered};

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use cell_types::{CellName, ClusterId, Incarnation, ReplicaCount, ReplicaName, VolumeId};
 use operator_admin_bridge::number_of;
-use operator_plan::BootstrapRecord;
+use planner::BootstrapRecord;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::dereference::cluster_state::ClusterState;

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use crds::status::{BackupStatus, CellBackup, ColdStatus, RestoreStatus, Status};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
-use operator_plan::view::ClusterCold;
-use operator_plan::{Desired, Observed, ObservedCell, view};
+use planner::view::ClusterCold;
+use planner::{Desired, Observed, ObservedCell, view};
 
 /// `storedUntil` changes every second, and each write of the status makes the operator read all of a cluster's objects.
 const UPDATE_AFTER_S: u64 = 15;

@@ -9,7 +9,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{Patch, PatchParams};
 use kube::{Api, ResourceExt};
-use operator_plan::{Desired, Observed, ObservedCell};
+use planner::{Desired, Observed, ObservedCell};
 use serde_json::json;
 
 use crate::cluster::apply::CONCURRENT_WRITES_MAX;
@@ -85,7 +85,7 @@ fn status(desired: &Desired, cell_state: &ObservedCell, before: Option<&Status>,
             messages_per_s: sum(|load| load.millimessages_per_s) / 1_000,
             megabytes: sum(|load| load.bytes) / 1_000_000,
             sessions: sum(|load| load.sessions.into()),
-            capacity: operator_plan::capacity::CellUsage::of(desired, cell_state).map(Into::into),
+            capacity: planner::capacity::CellUsage::of(desired, cell_state).map(Into::into),
             told_at: Time(now),
         }
     });

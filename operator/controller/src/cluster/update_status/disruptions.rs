@@ -2,7 +2,7 @@
 
 use cell_types::ReplicaName;
 use k8s_openapi::jiff::SignedDuration;
-use operator_plan::{ObservedCell, Process, Slot, Verb};
+use planner::{ObservedCell, Process, Slot, Verb};
 
 use crate::cluster::build::Plan;
 use crate::cluster::context::Scope;

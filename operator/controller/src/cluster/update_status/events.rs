@@ -11,7 +11,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, MicroTime, Objec
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use kube::Resource;
 use kube::api::PostParams;
-use operator_plan::{Action, Verb};
+use planner::{Action, Verb};
 
 use crate::cluster::context::Scope;
 use crate::cluster::names::{MANAGER, Names};

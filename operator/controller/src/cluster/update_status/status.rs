@@ -7,7 +7,7 @@ use crds::status::{Member, Reason, Status};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
 use kube::Resource;
-use operator_plan::{ConditionKind, Desired, Health, Observed, Policy, Process, assess, cells};
+use planner::{ConditionKind, Desired, Health, Observed, Policy, Process, assess, cells};
 
 use crate::cluster::apply::{Applied, Outcome};
 use crate::cluster::build::Plan;
@@ -34,7 +34,7 @@ impl Finding {
         Self { kind, holds, reason, message: message.into() }
     }
 
-    fn from_planner(kind: &'static str, condition: &operator_plan::Condition) -> Self {
+    fn from_planner(kind: &'static str, condition: &planner::Condition) -> Self {
         let reason = Reason::parse(condition.reason);
         debug_assert!(reason.is_some(), "{} is not in the list of reasons", condition.reason);
         Self::new(kind, condition.holds, reason.unwrap_or(Reason::Unknown), condition.message.as_str())
@@ -138,7 +138,7 @@ pub(crate) fn status(scope: Scope<'_>, plan: &Plan, existing: &ClusterObjects, o
     mutual_tls::omit_if_pruned(&before, &mut status);
     // An older CRD prunes the field, so its absence alone is no reason to write the status.
     if before.capacity.is_some() || status != before || crate::cluster::update_status::is_heartbeat_due(scope) {
-        let current = operator_plan::capacity::assess(desired, observed, desired.capacity_target());
+        let current = planner::capacity::assess(desired, observed, desired.capacity_target());
         status.capacity = crds::status::next_capacity(before.capacity.as_ref(), current, plan.now);
     }
     status
@@ -255,7 +255,7 @@ pub(in crate::cluster) fn error_message(error: &kube::Error) -> String {
     }
 }
 
-fn member(name: &CellName, cell_state: &operator_plan::ObservedCell) -> Member {
+fn member(name: &CellName, cell_state: &planner::ObservedCell) -> Member {
     let leader = cell_state.leader();
     let serving = cell_state.statuses().filter(|(_, status)| status.serving).count();
     Member {

@@ -26,7 +26,7 @@ pub(crate) const API_PORT: u16 = 8090;
 
 const TLS_ENTRIES: [&str; 2] = ["tls.crt", "tls.key"];
 
-/// The settings that only Kubernetes has. The others are in [`operator_plan::Desired`].
+/// The settings that only Kubernetes has. The others are in [`planner::Desired`].
 #[derive(Debug, Clone)]
 pub(crate) struct Backend {
     pub(crate) has_api: bool,

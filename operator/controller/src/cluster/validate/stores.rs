@@ -6,7 +6,7 @@ use std::time::Duration;
 use crds::files::AccessKey;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
-use operator_plan::{Backup, Desired};
+use planner::{Backup, Desired};
 
 const KEY: &str = "backup.key";
 const KEY_DIGITS: usize = 64;

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use cell_types::Eseq;
 
-use super::super::erasing::erase;
 use super::*;
-use crate::view::HistoryPage;
+use crate::messages::view::HistoryPage;
+use crate::tests::two_cells::erasing::erase;
 
 impl Fixture {
     /// A large group with one message from before the others joined.
@@ -20,7 +20,7 @@ impl Fixture {
         trip
     }
 
-    fn history(&mut self, name: &str, page: HistoryPage) -> Result<crate::view::History, Rejection> {
+    fn history(&mut self, name: &str, page: HistoryPage) -> Result<crate::messages::view::History, Rejection> {
         self.two.home(self.id.home()).state.history(&user(name), self.id, page, 2, usize::MAX).unwrap()
     }
 

@@ -1,7 +1,7 @@
 //! Members whose deliveries are delayed get the same entries as members in the group's home cell.
 
-use super::super::retention::{age, mailbox, short};
 use super::*;
+use crate::tests::two_cells::retention::{age, mailbox, short};
 
 impl Fixture {
     /// Each member's mailbox without its numbers, after all deliveries.
@@ -27,7 +27,10 @@ fn events_of_a_small_group_arrive_although_it_has_become_large() {
         assert_eq!([entries[1], entries[entries.len() - 1]], ["Add erin by alice", "head 1"]);
     }
     for name in OTHERS {
-        assert!(matches!(trip.listed(name).with, crate::view::Counterpart::Group { members: 261, .. }), "{name}");
+        assert!(
+            matches!(trip.listed(name).with, crate::mailboxes::summary::Counterpart::Group { members: 261, .. }),
+            "{name}"
+        );
     }
 }
 
@@ -60,6 +63,9 @@ fn members_are_counted_as_of_now_when_retention_has_left_nothing_of_the_small_ti
     trip.apply(members("alice", trip.id, MemberChange::Add, &["erin", "frank"]));
     age(&mut trip.two);
     for name in OTHERS {
-        assert!(matches!(trip.listed(name).with, crate::view::Counterpart::Group { members: 258, .. }), "{name}");
+        assert!(
+            matches!(trip.listed(name).with, crate::mailboxes::summary::Counterpart::Group { members: 258, .. }),
+            "{name}"
+        );
     }
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 use proptest::prelude::*;
 
 use super::*;
-use crate::stored::MailboxKind;
-use crate::view::MailboxPage;
+use crate::mailboxes::stored::MailboxKind;
+use crate::mailboxes::view::MailboxPage;
 
 const USERS: [&str; 4] = ["alice", "bob", "carol", "dave"];
 
@@ -237,8 +237,14 @@ impl Fixture {
     }
 
     fn is_lost(&mut self, (id, cseq, ts): (ConversationId, Cseq, Timestamp)) -> bool {
-        let block =
-            self.two.home(id.home()).state.tables.messages.get(&crate::row::MessageBlockKey::of(id, cseq)).unwrap();
+        let block = self
+            .two
+            .home(id.home())
+            .state
+            .tables
+            .messages
+            .get(&crate::messages::row::message::MessageBlockKey::of(id, cseq))
+            .unwrap();
         block.is_none_or(|block| block.get(cseq).is_none_or(|message| message.ts != ts))
     }
 
@@ -267,7 +273,7 @@ impl Fixture {
         for (number, id) in conversations().into_iter().enumerate().cycle().take(2 * CONVERSATIONS) {
             self.tick();
             let home = &self.two.home(id.home()).state;
-            let group = home.tables.groups.get(&crate::row::GroupKey(id)).unwrap();
+            let group = home.tables.groups.get(&crate::groups::row::group::GroupKey(id)).unwrap();
             let in_group = |who: &&str| group.as_ref().is_some_and(|group| group.member(user(who).key()).is_some());
             let members = pairs().nth(number).map_or_else(|| USERS.into_iter().filter(in_group).collect(), Vec::from);
             let (Some(first), Some(last)) = (members.first(), members.last()) else { continue };

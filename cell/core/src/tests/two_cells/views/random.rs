@@ -6,12 +6,15 @@ use cell_types::*;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed};
 
-use super::{FOUR, TwoCells, mentioning, tag};
+use super::{FOUR, mentioning, tag};
+use crate::Command;
+use crate::mailboxes::stored::MailboxKind;
+use crate::mailboxes::summary::{ConversationSummary, Counterpart, Labels, Standing};
+use crate::messages::content;
+use crate::messages::view::HistoryPage;
 use crate::record::*;
-use crate::stored::{ConversationSummary, Counterpart, Labels, MailboxKind, Standing};
 use crate::tests::test_cell::*;
-use crate::view::HistoryPage;
-use crate::{Command, content};
+use crate::tests::two_cells::TwoCells;
 
 /// What to do, in which conversation, as whom, and a number for the remaining choices.
 type Step = (u8, usize, usize, u64);

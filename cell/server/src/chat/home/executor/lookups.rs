@@ -10,9 +10,9 @@ use cell_protocol::{ErrorCode, Failure};
 use cell_types::{ConversationKind, FileId, MemberChange, Timestamp, UserId};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
+use crate::chat::delivery::Dispatcher;
 use crate::chat::home::leader::Leader;
 use crate::chat::home::refusal::{blocks_unknown, electing};
-use crate::cluster::delivery::Dispatcher;
 
 const QUERIES_AT_ONCE: usize = 64;
 

@@ -7,41 +7,22 @@
 use std::collections::BTreeMap;
 
 use cell_admin::files::{CheckedFiles, Orphans, StoredFile};
-use cell_api::op::{FileOp, Request};
+use cell_api::op::FileOp;
 use cell_backup::files::{FileKey, FileStore, ListedFile, Object, Trash};
 use cell_protocol::Failure;
 use cell_types::{ConversationId, FileId, FileInfo};
 use futures_util::future::try_join_all;
-use serde::de::DeserializeOwned;
 
 use super::Attachments;
 use super::FilePage;
-use crate::cluster::rpc::Router;
 use crate::common::application::Files;
+use crate::durability::trash::{self, Error, call_home, records_of};
 
 /// Objects per page. Each takes up to one request to a cell and one to the store, all concurrent.
 const OBJECTS_MAX: usize = 100;
 
 /// Concurrent requests that ask the store whether an object exists.
 const LOOKUPS_MAX: usize = 50;
-
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum Error {
-    #[error("the cursor is not one that a replica has issued")]
-    Cursor,
-    #[error(transparent)]
-    Cell(#[from] Failure),
-    #[error("failed to access the attachment store: {0}")]
-    Store(#[from] cell_backup::store::Error),
-    #[error("failed to check the owner of the attachment store: {0}")]
-    Owner(#[from] cell_backup::cluster::Error),
-    #[error(
-        "the attachment store belongs to {0}, so this cluster deletes nothing in it. If that cluster is gone for good, or this store is a copy, run `files adopt`"
-    )]
-    Foreign(String),
-    #[error("this replica does not know the cluster's uid yet")]
-    NoUid,
-}
 
 impl Attachments {
     pub(crate) async fn check_file_store(&self, cursor: Option<&str>, orphans: Orphans) -> Result<CheckedFiles, Error> {
@@ -93,7 +74,7 @@ impl Attachments {
 
     /// A restore may need the only upload of a file, but never one that another has replaced.
     async fn delete_orphan(&self, files: &Files, object: Object) -> Result<(), Error> {
-        if self.delays_deletion(files) && !super::trash::exists(&self.leader.router, object.key).await? {
+        if self.delays_deletion(files) && !trash::exists(&self.leader.router, object.key).await? {
             return Ok(self.delete_file(files, object.key).await?);
         }
         Ok(files.store.delete_upload(object).await?)
@@ -151,20 +132,8 @@ impl Attachments {
             return Ok(None);
         }
         // Its message may have been deleted since it was listed.
-        Ok(super::trash::exists(&self.leader.router, object.key).await?.then(|| stored(object.key, size)))
+        Ok(trash::exists(&self.leader.router, object.key).await?.then(|| stored(object.key, size)))
     }
-}
-
-pub(super) async fn records_of(
-    router: &Router,
-    id: ConversationId,
-    files: Vec<FileId>,
-) -> Result<Vec<Option<FileInfo>>, Failure> {
-    call_home(router, id, FileOp::InspectAll(files)).await
-}
-
-async fn call_home<T: DeserializeOwned>(router: &Router, id: ConversationId, op: FileOp) -> Result<T, Failure> {
-    router.call(id.home(), Request::File(id, op)).await?.parse()
 }
 
 fn record_cursor((id, file): (ConversationId, FileId)) -> String {

@@ -9,7 +9,6 @@ use cell_types::Backoff;
 use futures_util::future::join_all;
 
 use super::Attachments;
-use super::check;
 use crate::common::application::Files;
 
 /// Between passes. A pass without discarded files reads only memory.
@@ -25,7 +24,7 @@ pub(super) enum Error {
     #[error("failed to record the deletions: {0}")]
     Record(#[from] Unavailable),
     #[error(transparent)]
-    Owner(#[from] check::Error),
+    Owner(#[from] crate::durability::trash::Error),
 }
 
 impl Attachments {

@@ -10,9 +10,8 @@ use cell_backup::{ClusterFile, cluster};
 use tokio::time::{Instant, sleep};
 
 use super::Attachments;
-use super::check::Error;
-use super::trash;
 use crate::common::application::Files;
+use crate::durability::trash::{self, Error};
 
 const TICK: Duration = Duration::from_millis(500);
 

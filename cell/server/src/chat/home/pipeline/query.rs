@@ -1,7 +1,7 @@
 //! Answers the commands that only read. They wait until a quorum has confirmed that this replica leads.
 
 use cell_core::Rejection;
-use cell_core::view::{History, HistoryPage};
+use cell_core::messages::{History, HistoryPage};
 use cell_types::ConversationId;
 use std::sync::Arc;
 

@@ -17,8 +17,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cell_core::cold::faulted;
+use cell_core::mailboxes::Labels;
 use cell_core::record::{Action, Change, Verdict};
-use cell_core::stored::Labels;
 use cell_core::{Rejection, Screening};
 use cell_gateway::session::limits::COMMAND_TIMEOUT_MS;
 use cell_protocol::{ErrorCode, Failure};

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use cell_api::op::SearchStep;
 use cell_api::{Json, Outcome};
+use cell_core::messages::ReplyCounts;
 use cell_core::scan::{Matcher, PageLimits, Scan, ScanResult, Span};
-use cell_core::view::ReplyCounts;
 use cell_core::{Error, State};
 use cell_protocol::{Failure, SearchFilter};
 use cell_raft::runtime::run_blocking;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cell_core::Effect;
-use cell_core::stored::MailboxKind;
+use cell_core::mailboxes::MailboxKind;
 use cell_gateway::home::FromHome;
 use cell_types::planted::{Planted, is_planted};
 use tokio::time::Instant;

@@ -16,7 +16,7 @@ use cell_types::Level;
 use crds::network::GatewayStatus;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::Pod;
-use operator_plan::{Levels, Observed};
+use planner::{Levels, Observed};
 use serde_json::{Value, json};
 
 pub(crate) use objects::{keep_scale, selector};

@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use cell_api::model::raw;
+use cell_core::mailboxes::Labels;
 use cell_core::record::{Action, AmendKind, Change};
-use cell_core::stored::Labels;
 use cell_protocol::check_push;
 use cell_protocol::limits::BODY_LEN_MAX;
 use cell_protocol::{InvalidJson, check_json};
