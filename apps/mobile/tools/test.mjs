@@ -42,7 +42,8 @@ async function runJest(report) {
 }
 
 async function runInBrowser(files) {
-  const tests = run({ files, timeout: FILE_TIME_MAX_MS, signal: stopping.signal, testNamePatterns: process.env.ONLY });
+  // A test that fails in its clean-up leaves clients open.
+  const tests = run({ files, forceExit: true, timeout: FILE_TIME_MAX_MS, signal: stopping.signal, testNamePatterns: process.env.ONLY });
   tests.on("test:pass", () => count.passed++);
   tests.on("test:fail", () => count.failed++);
   const report = tests.compose(spec);

@@ -38,7 +38,7 @@ export function ConversationList({ onOpen }: ConversationListProps): ReactElemen
     <View style={styles.fill}>
       <Filters chosen={filter} onChoose={choose} archivedNote={[archivedMentions > 0 && "@", archivedUnread].filter(Boolean).join(" ")} />
       <FlatList
-        {...useFill(() => list.loadMore())}
+        {...useFill(() => list.loadMore(), isLoading && error === undefined)}
         key={filter}
         data={filter === "archived" ? archived : chats.filter(({ kind }) => filter !== "groups" || kind === "group")}
         keyExtractor={placeOf}

@@ -44,14 +44,21 @@ function watchAppState(changed: () => void): () => void {
   return () => subscription.remove();
 }
 
-/** The props of a list that calls `loadMore` after each render and scroll while its end is within a screen. `onEndReached` stops at a page without rows. */
-export function useFill(loadMore: () => void): Pick<ScrollViewProps, "onLayout" | "onContentSizeChange" | "onScroll"> {
+/**
+ * The props of a list that calls `loadMore` while its end is within a screen: after each scroll, and after each render while it `canFetch`.
+ * `onEndReached` would stop at a page without rows.
+ */
+export function useFill(loadMore: () => void, canFetch: boolean): Pick<ScrollViewProps, "onLayout" | "onContentSizeChange" | "onScroll"> {
   const size = useRef({ screen: 0, content: 0, offset: 0 });
   const update = (change: Partial<typeof size.current>): void => {
     const { screen, content, offset } = Object.assign(size.current, change);
     if (content <= offset + 2 * screen) loadMore();
   };
-  useEffect(() => update({}));
+  useEffect(() => {
+    // Not within the render, because `loadMore` can cause another.
+    const timer = canFetch ? setTimeout(() => update({})) : undefined;
+    return () => clearTimeout(timer);
+  });
   return {
     onLayout: ({ nativeEvent }) => update({ screen: nativeEvent.layout.height }),
     onContentSizeChange: (_, content) => update({ content }),

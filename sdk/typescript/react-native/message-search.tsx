@@ -26,7 +26,7 @@ export function MessageSearch({ conv, onOpen }: MessageSearchProps): ReactElemen
       <Field label={strings.search} value={query} onChangeText={setQuery} autoFocus returnKeyType="search" style={styles.field} />
       {!isLive && <Hint>{strings.searchOffline}</Hint>}
       <FlatList
-        {...useFill(() => error === undefined && search.loadMore())}
+        {...useFill(() => error === undefined && search.loadMore(), hasMore)}
         data={results}
         keyExtractor={({ place, cseq }) => `${place} ${cseq}`}
         renderItem={({ item }) => <Result {...item} search={search} onOpen={onOpen} />}

@@ -78,7 +78,7 @@ test("the app starts, reads and writes offline, and nothing is lost or repeated 
   await tap(page, "Send");
   await field(page).fill("half a thought");
   await other.sendAndWait(conv, "meanwhile");
-  await page.getByText("Offline.").last().waitFor();
+  await untilStored(page, "half a thought");
   await page.reload();
   await tap(page, /^Bob/);
   await message(page, "before").waitFor();
