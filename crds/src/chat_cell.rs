@@ -46,34 +46,10 @@ pub struct Spec {
     // The operator applies this type, and a null here or in a request would erase what an administrator has set.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub offline: Option<bool>,
-    /// Requests disaster recovery of a cell that has permanently lost a majority of its volumes. Data that only the
-    /// lost volumes held is discarded. Set by `kubectl chat recover`. If recovery is unnecessary or impossible, the
-    /// operator removes this field and reports the reason in `status.notRecovered`. Default: unset.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub recovery: Option<Recovery>,
     /// Requests a restore of this cell, and of others at the same time. Data that the source lacks is discarded. Set by
     /// `kubectl chat restore`. The operator responds in `status.request` and removes this field. Default: unset.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub restore: Option<RestoreRequest>,
-}
-
-/// A request to recover a cell from one surviving volume.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct Recovery {
-    /// Must be `status.incarnation` plus one. The request has no further effect once `status.incarnation` has reached
-    /// or passed this value.
-    #[schemars(with = "i64", range(min = 1, max = 4_294_967_295_u32))]
-    pub incarnation: u32,
-    /// Replica to recover from, for example `c0-1`. Choose the one with the longest log. Default: the only surviving
-    /// replica; required if several survive.
-    pub from: Option<String>,
-    /// Ranges that no replica holds any more and that restart empty, without their users' history. List them exactly as
-    /// `status.notRecovered` reported them. Default: none.
-    pub empty: Option<Vec<String>>,
-    /// Other cells that have no data left, for example `[c1]`. They start again without their users' history.
-    /// Default: none.
-    pub without: Option<Vec<String>>,
 }
 
 /// Observed state of the cell.
@@ -91,10 +67,10 @@ pub struct Status {
     pub arriving: i32,
     /// The `metadata.generation` that the operator had seen when it wrote this status.
     pub observed_generation: Option<i64>,
-    /// Incarnation of the cell. Starts at 1 and becomes the era of each restore or recovery of the cell.
+    /// Incarnation of the cell. Starts at 1 and becomes the era of each restore of the cell.
     #[schemars(with = "Option<i64>")]
     pub incarnation: Option<u32>,
-    /// Reason why the last `spec.restore` or `spec.recovery` request was rejected.
+    /// Reason why the last `spec.restore` request was rejected.
     pub not_recovered: Option<String>,
     pub request: Option<Response>,
     /// Load of the cell. Updated when a value changes by more than 10%, at most every 30 seconds, and whenever the

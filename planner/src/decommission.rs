@@ -58,7 +58,7 @@ pub(crate) fn inspect_forgotten(cell: &Cell<'_>) -> Option<Vec<Action>> {
     }
     let why = format!(
         "the cell is not in the cluster state, and too few of its volumes are present to determine whether it was \
-         decommissioned. Restore the other volumes, or run `recover` if they are lost. Alternatively, if other \
+         decommissioned. Restore the other volumes, or run `restore --from REPLICA` if they are lost. Alternatively, if other \
          cells own all ranges, delete the PVCs of {} and then its pods",
         cell.name
     );

@@ -168,7 +168,7 @@ fn recovery_advice(cell: &Cell<'_>) -> String {
     }
     format!(
         "; bring back {}. If they are permanently lost, run `restore {name} --accept-loss` to use the backup, or \
-         `recover {name}` from the replica with the longest log; data that only the lost replicas held is discarded",
+         add `--from` and the replica with the longest log; data that only the lost replicas held is discarded",
         lost.join(", "),
         name = cell.name
     )

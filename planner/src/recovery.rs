@@ -1,14 +1,10 @@
-//! The start-up flags of a restored cell, and the arguments of `recover`. The procedure is in [`crate::restore`].
+//! The start-up flags of a restored cell. The procedure is in [`crate::restore`].
 
-use std::fmt;
-
-use cell_types::{CellName, Claim, Incarnation, KeyRange, ReplicaName, VolumeId};
+use cell_types::{CellName, Claim, Incarnation, ReplicaName, VolumeId};
 use serde::{Deserialize, Serialize};
 
 use crate::cell::Cell;
 use crate::{Action, Process, Restart, Verb, range_text};
-
-pub use crate::restore::Refusal;
 
 /// A cell's latest recovery. Executors store it for as long as the cell's volumes exist, and pass it to each replica.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,29 +24,6 @@ pub struct Recovery {
     /// Cells that release 0.1.0 abandoned in this recovery. A restore leaves it empty.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub without: Vec<CellName>,
-}
-
-/// The arguments of `recover`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Order {
-    /// The replica to continue from. Optional if only one is left.
-    pub from: Option<ReplicaName>,
-    /// The ranges that may begin empty if no copy of them is left.
-    #[serde(default, with = "range_text::list")]
-    pub empty: Vec<KeyRange>,
-    /// Other cells without any data, which are restored from nothing.
-    #[serde(default)]
-    pub without: Vec<CellName>,
-}
-
-/// Formats the order as the flags of `recover`.
-impl fmt::Display for Order {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let from = self.from.iter().map(|replica| format!("--from {replica}"));
-        let without = self.without.iter().map(|cell| format!("--without {cell}"));
-        let empty = self.empty.iter().map(|range| format!("--empty {range}"));
-        f.write_str(&from.chain(without).chain(empty).collect::<Vec<_>>().join(" "))
-    }
 }
 
 impl Recovery {

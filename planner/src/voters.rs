@@ -158,7 +158,7 @@ fn quorum_lost(cell: &Cell<'_>) -> Option<Action> {
     if voters.len() - lost.len() > voters.len() / 2 {
         return None;
     }
-    let left = voters.len() - lost.len();
+    let left = voters.iter().find(|voter| !lost.contains(voter));
     let why = format!(
         "{} of {} volumes of {} are missing ({}), so the cell has lost quorum; its data is lost unless they are \
          restored",
@@ -169,9 +169,11 @@ fn quorum_lost(cell: &Cell<'_>) -> Option<Action> {
     );
     let name = &cell.name;
     let command = match (left, &cell.desired.backup) {
-        (0, Some(_)) => format!("`restore {name} --accept-loss` to rebuild the cell from its backup"),
-        (0, None) => format!("`restore {name} --accept-loss --from nothing` to continue without this cell's data"),
-        _ => format!("`recover {name}` to continue without the data that only they held"),
+        (None, Some(_)) => format!("`restore {name} --accept-loss` to rebuild the cell from its backup"),
+        (None, None) => format!("`restore {name} --accept-loss --from nothing` to continue without this cell's data"),
+        (Some(left), _) => {
+            format!("`restore {name} --accept-loss --from {left}` to continue without the data that only they held")
+        }
     };
     let remedy = format!("Restore the volumes of these replicas. If they are permanently lost, run {command}");
     Some(Action {

@@ -161,12 +161,12 @@ fn route(method: Method, path: &str, operation: &Operation) -> Route {
     Route { method, path: path.to_owned(), status: status.expect("every route has a response"), scope, kind, parse }
 }
 
-/// An operation on the conversation in the path.
 /// A change by the backend, in this user's name or in its own.
 fn change(user: Option<UserId>, action: impl Into<record::Action>) -> Parsed {
     Ok(Action::Call(Change::new(Actor::Backend(user), action).into()))
 }
 
+/// An operation on the conversation in the path.
 fn on_conversation(input: &Input<'_>, op: ConversationOp) -> Parsed {
     Ok(Action::Call(Request::Conversation(input.conversation()?, op)))
 }

@@ -24,29 +24,22 @@ use crate::cell::stored::{Setting, SigningKey};
 use crate::mailboxes::stored::MailboxKind;
 
 pub use crate::cold::actions::{ColdCommand, SealStep};
-pub use crate::files::actions::{CompleteFile, ReleaseFile, ReserveFile};
-pub use crate::groups::actions::{BroadcastHead, ChangeMembers, DeleteGroup, Join, MakeGroup};
+pub use crate::files::actions::*;
+pub use crate::groups::actions::*;
 pub use crate::mailboxes::actions::{
     AckDeliveries, ApplyDeliveries, DeliveryAck, DeliveryKind, DeliveryRecord, ForkInfo, ImportedPrefix,
 };
-pub use crate::messages::actions::{
-    Amend, AmendKind, Annotate, DataChange, EndStream, MarkRead, OpenDirect, Pin, Recipient, Report, Resolve, Restrict,
-    SendMessage, SetTimer, Silence, Update,
-};
+pub use crate::messages::actions::*;
 pub use crate::messages::import_batch::{Import, ImportOutcome, ImportedMessage, Violation};
 pub use crate::ranges::actions::{
     AbortMove, ForgetRows, FreezeRange, InstallRange, MergeRanges, NoteCopied, OfferRange, RefuseRange, ReleaseRange,
     SplitRange, StageRows, StartMove,
 };
 pub use crate::subscriptions::actions::{EventPosition, EventTypes, Subscribed, SubscriptionCommand, SubscriptionKey};
-pub use crate::users::actions::account::{Account, AccountChange};
-pub use crate::users::actions::administration::{
-    EraseConversation, EraseUser, ErasedUpto, FenceUser, ForgetConversation, RevokeTokens,
-};
-pub use crate::users::actions::push::{RegisterPush, ReplayPushes, SettlePushes, SettledPush};
-pub use crate::users::actions::settings::{
-    Arrange, Block, Clear, FindBlockers, Hide, ReadAll, SettingsUpdate, ShowPresence,
-};
+pub use crate::users::actions::account::*;
+pub use crate::users::actions::administration::*;
+pub use crate::users::actions::push::*;
+pub use crate::users::actions::settings::*;
 pub use actor::Actor;
 pub use change::{Action, Change, Verdict};
 

@@ -38,7 +38,7 @@ pub struct RestoredCell {
     pub from: String,
 }
 
-/// The operator's response to the last `spec.restore` or `spec.recovery`. If it has neither `era` nor `report`, the
+/// The operator's response to the last `spec.restore`. If it has neither `era` nor `report`, the
 /// request was refused, and `status.notRecovered` gives the reason.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Response {

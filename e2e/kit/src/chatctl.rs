@@ -101,9 +101,9 @@ impl Chatctl {
         self.run(data, arguments, limit).await
     }
 
-    /// Runs `chatctl recover`, and waits until the cell serves again.
+    /// Runs `chatctl restore`, and waits until the cell serves again.
     pub async fn recover(&self, data: &Path, arguments: &str, limit: Duration) -> anyhow::Result<()> {
-        let arguments: Vec<_> = ["recover", "--accept-loss"].into_iter().chain(arguments.split(' ')).collect();
+        let arguments: Vec<_> = ["restore", "--accept-loss"].into_iter().chain(arguments.split(' ')).collect();
         self.run(data, &arguments, limit).await
     }
 

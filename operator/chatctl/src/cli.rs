@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use cell_backup::Location;
 use cell_types::{Origin, ReplicaCount, UserId};
 use clap::{Args, Parser, Subcommand};
-use operator_commands::args::{DrainArgs, MoveArgs, RebalanceArgs, RecoverArgs, RotateFlags, ScaleArgs, TokenArgs};
+use operator_commands::args::{DrainArgs, MoveArgs, RebalanceArgs, RotateFlags, ScaleArgs, TokenArgs};
 pub(crate) use operator_commands::status::Output;
 use operator_commands::status::StatusArgs;
 
@@ -112,10 +112,6 @@ pub(crate) enum Command {
   chatctl restore c1 c2 --accept-loss --from c1-0
   chatctl restore --store s3://backups/chat --key-file backup.key --at 2027-01-04T12:00:00Z")]
     Restore(RestoreArgs),
-    /// Restore a cell from its surviving replica; the older form of `restore --from`
-    #[command(after_help = "Examples:
-  chatctl recover c1 --accept-loss")]
-    Recover(Local<RecoverArgs>),
     /// Show the live load of each cell; press q to quit
     #[command(after_help = "Examples:
   chatctl top")]

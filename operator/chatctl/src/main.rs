@@ -52,7 +52,6 @@ fn run(command: Command) -> anyhow::Result<ExitCode> {
         Command::Rebalance(Local { args, data }) => command::rebalance::run(&args, &data),
         Command::Backup(args) => command::backup::run(args),
         Command::Restore(args) => command::restore::run(&args),
-        Command::Recover(Local { args, data }) => command::recover::run(&args, &data),
         Command::Drain(Local { args, data }) => command::drain::run(&args, &data),
         Command::Keys(args) => command::keys::run(args),
         Command::Rotate(Local { args, data }) => command::rotate::run(&args, &data),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cell_types::{CellName, KeyRange, ReplicaName, UserId};
+use cell_types::{CellName, KeyRange, UserId};
 use clap::Args;
 use operator_terminal::duration;
 
@@ -58,27 +58,6 @@ pub struct RebalanceArgs {
     /// Cancel the running rebalance; a move in progress still completes
     #[arg(long, conflicts_with = "dry_run")]
     pub cancel: bool,
-}
-
-#[derive(Debug, Args)]
-pub struct RecoverArgs {
-    /// The cell that has lost its quorum, for example c1
-    pub cell: CellName,
-    /// Confirm that acknowledged messages may be lost, and that all devices resynchronize from a snapshot
-    #[arg(long, required = true)]
-    pub accept_loss: bool,
-    /// Replica to recover from, for example c1-2; optional if only one is left
-    #[arg(long, value_name = "REPLICA")]
-    pub from: Option<ReplicaName>,
-    /// Let this range start empty if no copy of it is left; may repeat. The error lists the ranges that need this
-    #[arg(long, value_name = "RANGE")]
-    pub empty: Vec<KeyRange>,
-    /// Restore this other cell, which has lost all volumes, without its data
-    #[arg(long, value_name = "CELL")]
-    pub without: Vec<CellName>,
-    /// Return once the request is accepted
-    #[arg(long)]
-    pub no_wait: bool,
 }
 
 #[derive(Debug, Args)]

@@ -1,5 +1,7 @@
 //! `status`: prints a report once or every second. Each program makes the report from its own view of the cluster.
 
+pub mod summary;
+
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -33,6 +35,13 @@ pub enum Output {
 pub struct Report {
     pub sections: Vec<Vec<String>>,
     pub exit_code: ExitCode,
+}
+
+impl From<summary::Summary> for Report {
+    fn from(summary: summary::Summary) -> Self {
+        let is_ready = summary.is_ready();
+        Self::new(summary.sections(), is_ready)
+    }
 }
 
 impl Report {

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use cell_types::CellName;
 use clap::{Args, Parser, Subcommand, ValueEnum};
-use operator_commands::args::{DrainArgs, MoveArgs, RebalanceArgs, RecoverArgs, RotateFlags, ScaleArgs, TokenArgs};
+use operator_commands::args::{DrainArgs, MoveArgs, RebalanceArgs, RotateFlags, ScaleArgs, TokenArgs};
 use operator_commands::status::StatusArgs;
 
 /// Manage a Chatcells cluster on Kubernetes.
@@ -97,10 +97,6 @@ pub(crate) enum Command {
   kubectl chat restore c1 --accept-loss --dry-run -n chat
   kubectl chat restore c1 c2 --accept-loss --from c2-0 -n chat")]
     Restore(RestoreArgs),
-    /// Force a cell back into service after it has lost most of its volumes
-    #[command(after_help = "Examples:
-  kubectl chat recover c1 --accept-loss -n chat")]
-    Recover(RecoverArgs),
     /// Move a range of users to another cell without downtime
     #[command(after_help = "Examples:
   kubectl chat move 0-4000000000000000 --to c1 -n chat")]

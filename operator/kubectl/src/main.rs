@@ -55,7 +55,6 @@ async fn run(cluster: &cli::ClusterArgs, command: Command) -> anyhow::Result<Exi
             Ok(order) => command::restore::run(&connect().await?, &order, &args.flags).await,
             Err(usage) => Cli::command().error(ErrorKind::ArgumentConflict, usage).exit(),
         },
-        Command::Recover(args) => command::recover::run(&connect().await?, &args).await,
         Command::Drain(args) => command::drain::run(&connect().await?, &args).await,
         Command::Move { args, hold } => {
             command::move_range::run(&connect().await?, &args, hold.then_some(crds::range_move::State::Hold)).await

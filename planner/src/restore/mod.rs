@@ -19,7 +19,7 @@ mod report;
 
 use cell_types::{KeyRange, Lifecycle, ReplicaName};
 
-pub use order::{Order, Source, begin, order_of_recover};
+pub use order::{Order, Source, begin};
 pub use record::{Origin, Phase, Restore};
 pub use refusal::Refusal;
 pub use report::Report;

@@ -6,8 +6,8 @@ use cell_types::restore::{LoadSource, Loaded};
 use cell_types::{CellName, Era, KeyRange, Level, Lifecycle, MovePhase, ReplicaName, ReplicaStatus, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use super::{Origin, Phase, Refusal, Restore, list};
-use crate::{Observed, ObservedCell, ownership, range_text, recovery};
+use super::{Origin, Phase, Refusal, Restore};
+use crate::{Observed, ObservedCell, ownership, range_text};
 
 /// Which cells to restore, and from what.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,7 +23,7 @@ pub struct Order {
     /// The restore continues even if the notes of later erasures and revocations cannot be read.
     #[serde(default)]
     pub skip_erasures: bool,
-    /// For `recover` of a serving cell whose ranges contradict those of the others.
+    /// Set by [`begin`]: a named cell still serves, and must be fenced before its state is loaded.
     #[serde(default)]
     pub even_if_serving: bool,
 }
@@ -88,7 +88,7 @@ pub fn begin(observed: &Observed, order: &Order, now_s: u64) -> Result<Restore, 
     if order.cells.is_empty() {
         return Err(Refusal::NoCells);
     }
-    let mut loaders = BTreeMap::new();
+    let (mut loaders, mut even_if_serving) = (BTreeMap::new(), false);
     for (name, source) in &order.cells {
         let state =
             observed.cells.get(name).filter(|state| state.is_created() || state.forgotten || state.is_decommissioned());
@@ -98,14 +98,19 @@ pub fn begin(observed: &Observed, order: &Order, now_s: u64) -> Result<Restore, 
             frozen.find(|to| *to == name).ok_or_else(|| Refusal::Decommissioned(name.clone()))?;
             continue;
         }
-        if let Some((leader, _)) = serving(observed, name, state).filter(|_| !order.even_if_serving) {
-            return Err(Refusal::Serving { cell: name.clone(), leader: leader.clone() });
+        if let Some((leader, status)) = serving(observed, name, state) {
+            // A restore from its own leader loses nothing but the ranges that it must not have.
+            if *source != Source::Replica(leader.clone()) || !is_inconsistent(observed, name, status) {
+                return Err(Refusal::Serving { cell: name.clone(), leader: leader.clone() });
+            }
+            even_if_serving = true;
         }
         loaders.insert(name.clone(), loader(name, state, source)?.clone());
     }
     check_others(observed, order)?;
     let origin = observed.restore.as_ref().map_or(Origin::Bootstrap, |earlier| earlier.origin.clone());
-    let mut restore = Restore::new(order.clone(), Era::after(highest_era(observed), now_s), loaders, origin);
+    let order = Order { even_if_serving, ..order.clone() };
+    let mut restore = Restore::new(order, Era::after(highest_era(observed), now_s), loaders, origin);
     restore.custody = crate::custody::Custody::of(observed.restore.as_ref());
     if let Some(replaced) = observed.open_restore() {
         inherit(&mut restore, replaced);
@@ -204,54 +209,6 @@ fn survivors(state: &ObservedCell) -> impl Iterator<Item = &ReplicaName> {
         .statuses()
         .filter(|(_, status)| status.node.is_some() && (status.has_applied_bootstrap() || status.log_index > 0))
         .map(|(replica, _)| replica)
-}
-
-/// The order that `recover` stands for: the cell from its surviving replica, and the `--without` cells from nothing.
-///
-/// A serving cell is left out. Release 0.1.0 recovered it to take over from lost cells, which are now restored themselves.
-///
-/// # Errors
-/// When there is nothing to recover, or the surviving replica is not clear.
-pub fn order_of_recover(observed: &Observed, cell: &CellName, request: &recovery::Order) -> Result<Order, Refusal> {
-    let find = |name: &CellName| observed.cells.get(name).ok_or_else(|| Refusal::NoSuchCell(name.clone()));
-    let state = find(cell)?;
-    if state.is_decommissioned() {
-        return Err(Refusal::Decommissioned(cell.clone()));
-    }
-    let mut order = Order { empty: request.empty.clone(), ..Order::default() };
-    for lost in &request.without {
-        if !find(lost)?.has_no_data() {
-            return Err(Refusal::StillHasData(lost.clone()));
-        }
-        order.cells.insert(lost.clone(), Source::Nothing);
-    }
-    let Some((leader, status)) = serving(observed, cell, state) else {
-        let from = request.from.as_ref().map_or_else(|| only_survivor(cell, state), Ok)?;
-        order.cells.insert(cell.clone(), Source::Replica(from.clone()));
-        return Ok(order);
-    };
-    if request.from.as_ref() == Some(leader) {
-        let has_no_data = |to: &&CellName| observed.cells.get(*to).is_some_and(ObservedCell::has_no_data);
-        order.cells.extend(frozen_for(state).filter(has_no_data).map(|to| (to.clone(), Source::Nothing)));
-        if order.cells.is_empty() && is_inconsistent(observed, cell, status) {
-            order.cells.insert(cell.clone(), Source::Replica(leader.clone()));
-            order.even_if_serving = true;
-        }
-    }
-    match order.cells.is_empty() {
-        true => Err(Refusal::Serving { cell: cell.clone(), leader: leader.clone() }),
-        false => Ok(order),
-    }
-}
-
-fn only_survivor<'a>(name: &CellName, state: &'a ObservedCell) -> Result<&'a ReplicaName, Refusal> {
-    let unresponsive = state.slots.iter().find(|(_, slot)| slot.volume_exists && slot.status.is_none());
-    match (survivors(state).collect::<Vec<_>>().as_slice(), unresponsive) {
-        ([], _) => Err(Refusal::NoData(name.clone())),
-        (_, Some((unresponsive, _))) => Err(Refusal::Unresponsive { silent: unresponsive.clone() }),
-        ([only], None) => Ok(only),
-        (several, None) => Err(Refusal::SeveralSurvivors(list(several))),
-    }
 }
 
 /// Whether some keys have no owner, or this cell's keys have a second one. Volumes were then rolled back before that

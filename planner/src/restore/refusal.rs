@@ -9,8 +9,6 @@ pub enum Refusal {
     NoCells,
     #[error("there is no cell {0}")]
     NoSuchCell(CellName),
-    #[error("the recovery incarnation must be {next}, not {asked}: each recovery must be requested separately")]
-    WrongIncarnation { asked: u64, next: u64 },
     #[error(
         "{cell} is serving and does not need recovery: {leader} is the leader, and a majority of replicas is responding"
     )]
@@ -38,25 +36,8 @@ pub enum Refusal {
     BackupsOff(CellName),
     #[error("cannot restore {cell}: {why}")]
     Source { cell: CellName, why: String },
-    #[error(
-        "no responding replica of {0} holds any of the cell's data. Run `restore {0} --accept-loss` to rebuild it from \
-         its backup, or add `--from nothing` to continue without its users' history"
-    )]
-    NoData(CellName),
-    #[error(
-        "{0} cannot be abandoned: one of its volumes still holds data or is not responding. Restore that cell or, \
-         if its volumes are permanently lost, delete them so that their replicas start empty"
-    )]
-    StillHasData(CellName),
     #[error("{0} is not responding, or its volume is empty: choose a surviving replica")]
     NotASurvivor(ReplicaName),
     #[error("the volume of {replica} is being deleted and would be lost when the replica restarts. {how}", replica = .0, how = crate::space::how_to_keep(.0))]
     BeingDeleted(ReplicaName),
-    #[error(
-        "{silent} has a volume but is not responding, and may have more data than the other replicas. Wait for it, \
-         or choose the replica to recover from with `--from`"
-    )]
-    Unresponsive { silent: ReplicaName },
-    #[error("several replicas survive ({0}): choose the one with the longest log with `--from`")]
-    SeveralSurvivors(String),
 }

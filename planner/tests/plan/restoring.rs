@@ -4,7 +4,7 @@ use cell_types::restore::{CopiedVolume, LoadState, Loaded, Revocation, StoreUse}
 use cell_types::{Era, Level, Lifecycle, MovePhase, Timestamp, UserId};
 use planner::manual_moves::RequestedMove;
 use planner::restore::{self, Order, Phase, Refusal, Report, Restore, Source};
-use planner::{ConditionKind, RestoreFrom, Verb, assess, recovery, view};
+use planner::{ConditionKind, RestoreFrom, Verb, assess, view};
 
 use crate::support::example::{cell, range};
 use crate::support::restoring::{NOW_S, Restoring, copies, from_backup};
@@ -255,23 +255,6 @@ fn a_rolled_back_cell_is_blocked_until_it_is_restored() {
 }
 
 #[test]
-fn recover_means_the_surviving_replica_and_leaves_a_serving_cell_out() {
-    let mut cluster = c1_lost(copies(&[]));
-    let recover = |cluster: &Restoring, name, request| {
-        restore::order_of_recover(&cluster.observed, &cell(name), &request).map(|order| Vec::from_iter(order.cells))
-    };
-    let plain = recovery::Order::default;
-    assert_eq!(recover(&cluster, "c1", plain()), Err(Refusal::NoData(cell("c1"))));
-    assert!(matches!(recover(&cluster, "c0", plain()), Err(Refusal::Serving { .. })));
-    let without = |name| recovery::Order { without: vec![cell(name)], ..plain() };
-    assert_eq!(recover(&cluster, "c0", without("c1")), Ok(vec![(cell("c1"), Source::Nothing)]));
-    assert_eq!(recover(&cluster, "c0", without("c2")), Err(Refusal::StillHasData(cell("c2"))));
-
-    cluster.status("c2").role = cell_types::Role::Follower;
-    assert_eq!(recover(&cluster, "c2", plain()), Ok(vec![(cell("c2"), Source::Replica("c2-0".parse().unwrap()))]));
-}
-
-#[test]
 fn a_whole_cluster_is_restored_without_a_bootstrap_and_scales_afterwards() {
     let mut cluster = Restoring::new(&[]);
     let store = "s3://bucket/older".to_owned();
@@ -308,11 +291,17 @@ fn consent_to_one_empty_range_does_not_cover_another() {
 }
 
 #[test]
-fn a_serving_cell_is_fenced_before_its_state_is_loaded() {
+fn a_serving_cell_is_accepted_only_if_it_contradicts_the_others_and_is_fenced_first() {
     let mut cluster = three_cells();
     cluster.sources.insert(cell("c1"), LoadState::Loaded(copies(&[(C, 1)])));
     let cells = [(cell("c1"), Source::Replica("c1-0".parse().unwrap()))].into();
-    cluster.order(&Order { cells, even_if_serving: true, ..Order::default() }).unwrap();
+    let order = Order { cells, ..Order::default() };
+    assert!(matches!(cluster.order(&order), Err(Refusal::Serving { .. })));
+    let contested = cluster.status("c0").ranges[0];
+    cluster.status("c1").ranges.push(contested);
+    let from_backup = Order { cells: [(cell("c1"), Source::Backup { at: None })].into(), ..Order::default() };
+    assert!(matches!(cluster.order(&from_backup), Err(Refusal::Serving { .. })));
+    cluster.order(&order).unwrap();
     let verbs = cluster.run_until(Phase::Loading);
     assert!(verbs.iter().any(|verb| verb.to_string() == "commit the fence in c1"), "{verbs:#?}");
 }

@@ -403,7 +403,7 @@ fn a_cell_that_has_lost_most_replicas_advises_recovery() {
     let advises = |lost: &[u32]| {
         let mut state = healthy_cell(3, &[]).unresponsive(1).unresponsive(2);
         lost.iter().for_each(|ordinal| slot(&mut state, *ordinal).lost = true);
-        assess(&desired(3), &state.observed()).conditions[0].message.contains("`recover c0`")
+        assess(&desired(3), &state.observed()).conditions[0].message.contains("`restore c0 --accept-loss")
     };
     assert_eq!([advises(&[1, 2]), advises(&[2])], [true, false]);
 }

@@ -93,7 +93,10 @@ fn the_leader_consists_of_small_parts_and_one_loop_follows_its_term() {
     let with =
         |text: &str| Vec::from_iter(sources.iter().filter(|(_, code)| code.contains(text)).map(|(path, _)| path));
     assert!(with("impl Home ").len() <= 8, "{:?}", with("impl Home "));
-    assert_eq!(with("LEADERSHIP"), ["common/workers.rs"]);
+    // The others follow the replica for what every role does: publishing its state, and telling gateways who leads.
+    let followers =
+        ["cluster/gossip/own.rs", "cluster/gossip/rollback.rs", "common/workers.rs", "routing/uplink/serve.rs"];
+    assert_eq!(with("status.changed()"), followers, "work that only a leader does is a `Worker`");
 }
 
 #[test]

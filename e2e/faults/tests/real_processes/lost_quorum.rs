@@ -17,11 +17,11 @@ async fn a_cell_is_recovered_from_its_only_remaining_volume() -> anyhow::Result<
     say_hello(&mut cluster).await?;
     let printed = say_hello(&mut cluster).await?;
     assert!(printed.contains("stored as message 2 of "), "{printed}");
-    let refused = cluster.recover("c0").await.unwrap_err().to_string();
-    assert!(refused.contains("does not need recovery"), "{refused}");
-
     // A leader has everything that was acked.
     let surviving = cluster.leader().await?.name;
+    let refused = cluster.recover(&format!("c0 --from {surviving}")).await.unwrap_err().to_string();
+    assert!(refused.contains("does not need recovery"), "{refused}");
+
     let lost = ["c0-0", "c0-1", "c0-2"].into_iter().filter(|replica| *replica != surviving).collect::<Vec<_>>();
     cluster.wipe_together(&lost).await?;
     // No peer is left to confirm the survivor's next start.
@@ -29,7 +29,7 @@ async fn a_cell_is_recovered_from_its_only_remaining_volume() -> anyhow::Result<
     cluster
         .wait_for("it says what is lost", HEAL_LIMIT, |status| status.has_reason("QuorumLost").then_some(()))
         .await?;
-    cluster.recover("c0").await?;
+    cluster.recover(&format!("c0 --from {surviving}")).await?;
 
     cluster.wait_healthy(HEAL_LIMIT).await?;
     let printed = say_hello(&mut cluster).await?;
@@ -60,7 +60,12 @@ async fn two_cells_that_lose_their_majorities_are_restored_together() -> anyhow:
     cluster
         .wait_for("those that are left say what they own", HEAL_LIMIT, |status| all_report_ranges(status).then_some(()))
         .await?;
-    assert!(cluster.refusal("recover c0 --accept-loss").await?.contains("c1 has no leader"));
+    assert!(
+        cluster
+            .refusal(&format!("restore c0 --accept-loss --from {}", surviving[0]))
+            .await?
+            .contains("c1 has no leader")
+    );
     cluster.run(&format!("restore c0 c1 --accept-loss --from {} --from {}", surviving[0], surviving[1])).await?;
 
     cluster.wait_healthy(HEAL_LIMIT).await?;
@@ -91,10 +96,10 @@ async fn a_replica_that_has_missed_two_moves_releases_one_range_and_starts_the_o
         status.has_reason("QuorumLost") && status.cells.iter().any(|cell| cell.name == "c1" && !cell.ranges.is_empty())
     };
     cluster.wait_for("it says what is lost", HEAL_LIMIT, |status| reports_loss(status).then_some(())).await?;
-    let failed = cluster.refusal("recover c1 --accept-loss").await?;
+    let failed = cluster.refusal("restore c1 --accept-loss --from c1-0").await?;
     let empty = cluster.status().await?.restore.and_then(|mut restore| restore.empty_ranges.pop());
     let empty = empty.filter(|range| failed.contains(range)).context(failed)?;
-    cluster.recover(&format!("c1 --empty {empty}")).await?;
+    cluster.recover(&format!("c1 --from c1-0 --empty {empty}")).await?;
 
     cluster.wait_healthy(HEAL_LIMIT).await?;
     wait_no_contested_range(&mut cluster, "c1").await?;

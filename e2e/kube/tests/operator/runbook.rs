@@ -99,7 +99,7 @@ pub(crate) async fn operator_state_is_corrupt(cluster: &Cluster) -> anyhow::Resu
         };
         write(json!("junk"), "spoiled").await?;
         wait_condition(cluster, "Blocked", reason).await?;
-        refusal(timeout(HEAL_LIMIT, cluster.chatctl("recover c0 --accept-loss")).await?, "cannot reconcile")?;
+        refusal(timeout(HEAL_LIMIT, cluster.chatctl("restore c0 --accept-loss")).await?, "cannot reconcile")?;
         write(good, "mended").await?;
         wait_settled(cluster).await?;
     }
@@ -177,14 +177,14 @@ pub(crate) async fn most_pvcs_are_deleted(cluster: &Cluster) -> anyhow::Result<(
 pub(crate) async fn most_volumes_are_lost(cluster: &Cluster) -> anyhow::Result<()> {
     let leader = leader(cluster).await?;
     // This recovery is premature. It must not run later, when the volumes are lost.
-    let early = format!("recover c0 --accept-loss --from {}", leader.trim_start_matches("demo-"));
-    refusal(timeout(HEAL_LIMIT, cluster.chatctl(&early)).await?, "does not need recovery")?;
+    let command = format!("restore c0 --accept-loss --from {}", leader.trim_start_matches("demo-"));
+    refusal(timeout(HEAL_LIMIT, cluster.chatctl(&command)).await?, "does not need recovery")?;
     let lost: Vec<&str> =
         ["demo-c0-0", "demo-c0-1", "demo-c0-2"].into_iter().filter(|replica| *replica != leader).collect();
     lose_together(cluster, "demo", &lost).await?;
     // It is refused while a new replica has not reported yet that its volume is empty.
     until("the cell is recovered", HEAL_LIMIT, async || {
-        cluster.kubectl("chat recover c0 --accept-loss").await.map(|_| true)
+        cluster.kubectl(&format!("chat {command}")).await.map(|_| true)
     })
     .await?;
     wait_settled(cluster).await?;
@@ -203,7 +203,7 @@ pub(crate) async fn one_of_two_cells_is_lost(cluster: &Cluster) -> anyhow::Resul
     wait_cells(cluster, 1).await
 }
 
-/// Nothing is left of one of two cells. The command line of release 0.1.0 makes it start again empty.
+/// Nothing is left of one of two cells. It starts again empty.
 pub(crate) async fn a_lost_cell_restarts_empty(cluster: &Cluster) -> anyhow::Result<()> {
     patch_spec(cluster, r#"{"cells":2}"#).await?;
     wait_cells(cluster, 2).await?;
@@ -212,9 +212,9 @@ pub(crate) async fn a_lost_cell_restarts_empty(cluster: &Cluster) -> anyhow::Res
     let lost = before.split_whitespace().find(|cell| *cell != "c0").context("there is no second cell")?;
     let pods = [0, 1, 2].map(|ordinal| format!("demo-{lost}-{ordinal}"));
     lose_together(cluster, "demo", &pods.each_ref().map(String::as_str)).await?;
-    refusal(cluster.kubectl(&format!("chat recover {lost} --accept-loss")).await, "--from nothing")?;
+    refusal(cluster.kubectl(&format!("chat restore {lost} --accept-loss")).await, "--from nothing")?;
     // It is refused while a new replica has not reported yet that its volume is empty.
-    let command = format!("chat recover c0 --accept-loss --without {lost}");
+    let command = format!("chat restore {lost} --accept-loss --from nothing");
     until("the cell starts again", HEAL_LIMIT, async || cluster.kubectl(&command).await.map(|_| true)).await?;
     let restore = cluster.get("chatcluster demo").await?["status"]["restore"].take();
     ensure!(restore["cells"] == json!([lost]) && restore["emptyRanges"][0].is_string(), "{restore}");

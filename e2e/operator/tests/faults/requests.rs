@@ -81,18 +81,6 @@ fn a_move_to_a_nearly_full_cell_is_reported_as_blocked() {
     });
 }
 
-#[test]
-fn a_recovery_request_cannot_skip_incarnations() {
-    with_paused_time(async {
-        let mut operator = Operator::settled(r#"{"cells":1}"#).await;
-        let order = |cell: &mut Value| cell["spec"]["recovery"] = json!({ "incarnation": 5 });
-        operator.server.state().kubernetes.api.change("chatcells", "demo-c0", order);
-        operator.reconcile_times(2).await;
-        let why = status(&operator, "chatcells", "demo-c0")["notRecovered"].to_string();
-        assert!(why.contains("must be 2"), "{why}");
-    });
-}
-
 /// Delays the last write of the reconciliation that follows `request`, so that it arrives after `correct`.
 async fn corrected_meanwhile(request: impl Fn(&Operator), correct: impl Fn(&Operator)) -> Operator {
     let reconciled = async |fault: Option<Fault>| {
@@ -125,16 +113,17 @@ fn a_recreated_move_does_not_get_the_refusal_of_its_predecessor() {
 }
 
 #[test]
-fn a_corrected_recovery_request_is_not_removed_in_place_of_its_predecessor() {
+fn a_corrected_restore_request_is_not_removed_in_place_of_its_predecessor() {
     with_paused_time(async {
-        let order = |incarnation: u32| {
+        let order = |from: &'static str| {
             move |operator: &Operator| {
-                let order = |cell: &mut Value| cell["spec"]["recovery"] = json!({ "incarnation": incarnation });
+                let order =
+                    |cell: &mut Value| cell["spec"]["restore"] = json!({ "cells": [{ "name": "c0", "from": from }] });
                 operator.server.state().kubernetes.api.change("chatcells", "demo-c0", order);
             }
         };
-        let operator = corrected_meanwhile(order(5), order(2)).await;
+        let operator = corrected_meanwhile(order("tape"), order("backup")).await;
         let cell = operator.server.state().kubernetes.api.get("chatcells", "demo-c0").cloned().unwrap();
-        assert_eq!(cell["spec"]["recovery"]["incarnation"], 2);
+        assert_eq!(cell["spec"]["restore"]["cells"][0]["from"], "backup");
     });
 }

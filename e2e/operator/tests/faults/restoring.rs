@@ -66,9 +66,8 @@ impl Operator {
     }
 
     pub(crate) async fn recover_from_replica(&mut self) -> Result<(), String> {
-        let incarnation = self.object("chatcells", "demo-c1")["status"]["incarnation"].as_u64().unwrap();
         self.lose(2).await;
-        self.order("recovery", &json!({ "incarnation": incarnation + 1 })).await
+        self.order("restore", &json!({ "cells": [{ "name": "c1", "from": "c1-2" }] })).await
     }
 
     /// Sends the request, and again only if it was refused. Each request may restore the cell once.

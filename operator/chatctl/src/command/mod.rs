@@ -16,7 +16,6 @@ pub(crate) mod logs;
 pub(crate) mod move_range;
 pub(crate) mod promote;
 pub(crate) mod rebalance;
-pub(crate) mod recover;
 mod request;
 pub(crate) mod restore;
 mod restore_cluster;

@@ -5,9 +5,10 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use cell_types::{CellName, Era};
+use operator_commands::restore::{RestoreFlags, check};
 use operator_terminal::output::print_line;
 use planner::action::Gate;
-use planner::restore::{Order, Phase, Refusal};
+use planner::restore::{Order, Phase};
 use planner::view::{self, RestoreStatus};
 use planner::{Action, Verb};
 use tokio::time::{Instant, sleep};
@@ -27,14 +28,6 @@ const REFUSAL_GRACE_WHILE_STARTING: Duration = Duration::from_secs(20);
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(300);
 
-/// The stage after which the command returns.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum WaitFor {
-    DryRun,
-    Accepted,
-    Done,
-}
-
 pub(crate) fn run(args: &RestoreArgs) -> anyhow::Result<ExitCode> {
     if args.store.store.is_some() {
         if !args.flags.from.is_empty() {
@@ -46,42 +39,28 @@ pub(crate) fn run(args: &RestoreArgs) -> anyhow::Result<ExitCode> {
         Ok(order) => order,
         Err(usage) => return Ok(usage_error(usage)),
     };
-    let wait_for = match (args.flags.dry_run, args.flags.no_wait) {
-        (true, _) => WaitFor::DryRun,
-        (false, true) => WaitFor::Accepted,
-        (false, false) => WaitFor::Done,
-    };
-    super::runtime()?.block_on(restore(&args.data, wait_for, |_| Ok(order.clone())))
+    super::runtime()?.block_on(restore(&args.data, &args.flags, order))
 }
 
-/// Calls `build_request` for each new observation of the cluster, until its request passes the checks.
-pub(super) async fn restore(
-    data: &DataArgs,
-    wait_for: WaitFor,
-    build_request: impl Fn(&View) -> Result<Order, Refusal>,
-) -> anyhow::Result<ExitCode> {
+/// Checks the order against each new observation of the cluster, until it passes.
+async fn restore(data: &DataArgs, flags: &RestoreFlags, order: Order) -> anyhow::Result<ExitCode> {
     let began = Instant::now();
     let mut retry_until = began + REFUSAL_GRACE;
-    let (order, checked) = loop {
+    let checked = loop {
         let Some((view, cells)) = super::observe(data).await?.zip(LocalCells::open(&data.data)?) else {
             print_not_running(data);
             return Ok(ExitCode::from(EXIT_NOT_RUNNING));
         };
-        let check = async {
-            let order = build_request(&view)?;
-            let checked = operator_commands::restore::check(&cells, &view.desired, &view.observed, &order).await?;
-            Ok::<_, Refusal>((order, checked))
-        };
         if is_starting(&view) {
             retry_until = (Instant::now() + REFUSAL_GRACE).min(began + REFUSAL_GRACE_WHILE_STARTING);
         }
-        match check.await {
+        match check(&cells, &view.desired, &view.observed, &order).await {
             Ok(accepted) => break accepted,
             Err(refusal) if Instant::now() >= retry_until => return Err(refusal.into()),
             Err(_) => sleep(CHECK_INTERVAL).await,
         }
     };
-    if wait_for == WaitFor::DryRun {
+    if flags.dry_run {
         print_line(&checked.report)?;
         return Ok(ExitCode::SUCCESS);
     }
@@ -89,7 +68,7 @@ pub(super) async fn restore(
     if request::submit(data, &Request::Restore { order, era }, "").await?.is_none() {
         return Ok(ExitCode::from(EXIT_NOT_RUNNING));
     }
-    if wait_for == WaitFor::Accepted {
+    if flags.no_wait {
         return print_accepted();
     }
     let stored = super::existing(data)?.and_then(|(_, cluster)| cluster.restore);

@@ -12,7 +12,6 @@ pub(crate) mod move_range;
 pub(crate) mod open;
 pub(crate) mod promote;
 pub(crate) mod rebalance;
-pub(crate) mod recover;
 pub(crate) mod restore;
 pub(crate) mod rotate;
 pub(crate) mod scale;

@@ -1,5 +1,4 @@
-//! `kubectl chat restore`: sends a request to the operator through a `ChatCell`, and follows the restore. `recover`
-//! uses the same steps.
+//! `kubectl chat restore`: sends a request to the operator through a `ChatCell`, and follows the restore.
 
 use std::process::ExitCode;
 
@@ -20,7 +19,7 @@ pub(crate) async fn run(handle: &ClusterHandle, order: &Order, flags: &RestoreFl
     let request = RestoreRequest { dry_run: Some(flags.dry_run), ..RestoreRequest::of(order) };
     refuse_unless_reconciled(&handle.cluster().await?)?;
     let cell = handle.cell(order.cells.keys().next().context("name at least one cell")?).await?;
-    let sent = send(handle, &cell, json!({ "restore": request, "recovery": null })).await?;
+    let sent = send(handle, &cell, json!({ "restore": request })).await?;
     if sent.spec.restore.is_none() {
         bail!("the ChatCell CRD has no spec.restore; apply the CRDs of this release and upgrade the operator");
     }
@@ -44,34 +43,34 @@ pub(crate) async fn run(handle: &ClusterHandle, order: &Order, flags: &RestoreFl
 }
 
 /// Merges `spec` into the cell's. Returns the cell with the generation that identifies the request.
-pub(super) async fn send(handle: &ClusterHandle, cell: &ChatCellObject, spec: Value) -> anyhow::Result<ChatCellObject> {
+async fn send(handle: &ClusterHandle, cell: &ChatCellObject, spec: Value) -> anyhow::Result<ChatCellObject> {
     let patch = Patch::Merge(json!({ "spec": spec }));
     let sent = handle.api::<ChatCellObject>().patch(&cell.name_any(), &PatchParams::default(), &patch).await;
     sent.context("failed to update the ChatCell")
 }
 
-pub(super) async fn read(handle: &ClusterHandle, cell: &ChatCellObject) -> anyhow::Result<ChatCellObject> {
+async fn read(handle: &ClusterHandle, cell: &ChatCellObject) -> anyhow::Result<ChatCellObject> {
     handle.api::<ChatCellObject>().get(&cell.name_any()).await.context("failed to read the ChatCell")
 }
 
 /// The operator's response to the request in `sent`, if `now` has it.
-pub(super) fn response<'a>(sent: &ChatCellObject, now: &'a ChatCellObject) -> Option<&'a Response> {
+fn response<'a>(sent: &ChatCellObject, now: &'a ChatCellObject) -> Option<&'a Response> {
     now.status.as_ref()?.request.as_ref().filter(|response| Some(response.generation) == sent.metadata.generation)
 }
 
 /// The state while the operator has not responded yet.
-pub(super) async fn pending(handle: &ClusterHandle, sent: &ChatCellObject) -> anyhow::Result<State> {
+async fn pending(handle: &ClusterHandle, sent: &ChatCellObject) -> anyhow::Result<State> {
     if let Err(why) = refuse_unless_reconciled(&handle.cluster().await?) {
         // Withdraws the request: the administrator accepted a loss for the cell as it is now, not as it will be when
         // the operator resumes.
-        send(handle, sent, json!({ "restore": null, "recovery": null })).await?;
+        send(handle, sent, json!({ "restore": null })).await?;
         return Err(why.context("request withdrawn; if the restore has started, it resumes with the operator"));
     }
     Ok(State::in_progress("waiting for the operator to check the request".to_owned()))
 }
 
 /// The state of the restore of this era.
-pub(super) async fn follow(handle: &ClusterHandle, era: i64) -> anyhow::Result<State> {
+async fn follow(handle: &ClusterHandle, era: i64) -> anyhow::Result<State> {
     let cluster = handle.cluster().await?;
     let state = state(cluster.status.as_ref().and_then(|status| status.restore.as_ref()), era);
     if matches!(state, State::InProgress { .. }) {
@@ -102,7 +101,7 @@ fn summary(restore: &RestoreStatus) -> String {
     cells.chain(empty).chain(warning).collect::<Vec<_>>().join("\n")
 }
 
-pub(super) fn refuse_unless_reconciled(cluster: &ChatClusterObject) -> anyhow::Result<()> {
+fn refuse_unless_reconciled(cluster: &ChatClusterObject) -> anyhow::Result<()> {
     refuse_if_paused(cluster)?;
     why_halted(cluster).map_or(Ok(()), |why| bail!("the operator cannot reconcile this cluster: {why}"))
 }

@@ -8,23 +8,14 @@ use crds::range_move::{Phase, RangeMoveObject};
 use crds::{ChatCellObject, ChatClusterObject};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
+use operator_commands::status::summary::{self, Summary};
 use operator_commands::status::{self, Output, Report, StatusArgs};
-use operator_terminal::amount::{self, bytes};
+use operator_terminal::amount::bytes;
 use operator_terminal::table::align;
 
 use crate::cluster_handle::ClusterHandle;
 
 pub(super) const NOT_OBSERVED: &str = "the operator has not observed the latest change yet";
-
-/// Conditions, each with the label of its line.
-const SHOWN_IF_TRUE: [(&str, &str); 6] = [
-    ("Blocked", "blocked"),
-    ("Degraded", "degraded"),
-    ("Fragile", "fragile"),
-    ("Progressing", "progressing"),
-    ("TokenWarning", "warning"),
-    ("StorageLow", "warning"),
-];
 
 const HEADERS: [&str; 7] = ["CELL", "REPLICAS", "LEADER", "RANGES", "MESSAGES/S", "SIZE", "SESSIONS"];
 
@@ -39,12 +30,7 @@ async fn report(handle: &ClusterHandle, output: Output) -> anyhow::Result<Report
     if output == Output::Json {
         return Ok(Report::new(vec![vec![json(&cluster, stale.as_deref())?.to_string()]], is_ready));
     }
-    let mut sections = sections(&cluster, &handle.cells().await?, &handle.moves().await?);
-    if let Some(why) = &stale {
-        let last = format!("last reported, and possibly outdated: {}", verdict(&cluster));
-        sections[0].splice(..1, [format!("cluster {}: status is stale: {why}", cluster.name_any()), last]);
-    }
-    Ok(Report::new(sections.into(), is_ready))
+    Ok(Summary { stale, ..summary(&cluster, &handle.cells().await?, &handle.moves().await?) }.into())
 }
 
 /// The fields of the `ChatCluster`'s status, with the verdict.
@@ -79,26 +65,56 @@ pub(super) fn why_not_ready(cluster: &ChatClusterObject) -> Option<&str> {
     }
 }
 
-fn verdict(cluster: &ChatClusterObject) -> String {
-    why_not_ready(cluster).map_or_else(|| "ready".to_owned(), |why| format!("not ready: {why}"))
+fn summary(cluster: &ChatClusterObject, cells: &[ChatCellObject], moves: &[RangeMoveObject]) -> Summary {
+    let status = cluster.status.clone().unwrap_or_default();
+    let condition = |it: Condition| summary::Condition {
+        kind: it.type_,
+        holds: it.status == "True",
+        reason: it.reason,
+        message: it.message,
+    };
+    let upgrade = status.upgrade.and_then(|upgrade| {
+        let (supported, since) = (upgrade.supported_level, upgrade.supported_since?.0);
+        Some(format!("all replicas have supported level {supported} since {since}, but the upgrade is not finalized"))
+    });
+    Summary {
+        cluster: cluster.name_any(),
+        why_not_ready: why_not_ready(cluster).map(str::to_owned),
+        stale: None,
+        conditions: status.conditions.into_iter().map(condition).collect(),
+        backup: status.backup.map(|it| summary::Backup {
+            store: it.store,
+            restorable_from: it.restorable_from,
+            last_verified: it.last_verified,
+        }),
+        restore: status.restore.map(|it| summary::Restore {
+            era: it.era.unsigned_abs(),
+            cells: it.cells,
+            phase: it.phase,
+            message: it.message,
+            empty_ranges: it.empty_ranges,
+        }),
+        cold: status.cold.map(|it| summary::Cold {
+            store: it.store,
+            messages: it.messages.unsigned_abs(),
+            bytes: it.bytes.unsigned_abs(),
+        }),
+        capacity: status.capacity.map(|it| summary::Capacity {
+            used: it.used,
+            bound_by: it.bound_by,
+            cell: it.cell,
+            cells_needed: it.cells_needed,
+            full_in_days: it.full_in_days,
+            message: it.message,
+        }),
+        autoscaling: status.autoscaling.map(|it| (it.desired_cells.into(), it.message)),
+        level: status.level.map(|level| (level, upgrade)),
+        notes: Vec::new(),
+        tables: tables(cells, moves),
+    }
 }
 
-/// The sections of the output: health and problems first, then cells and moves.
-fn sections(cluster: &ChatClusterObject, cells: &[ChatCellObject], moves: &[RangeMoveObject]) -> [Vec<String>; 3] {
-    let why = why_not_ready(cluster);
-    let mut lines = vec![format!("cluster {}: {}", cluster.name_any(), verdict(cluster))];
-    for (kind, label) in SHOWN_IF_TRUE {
-        if let Some(message) = true_message(cluster, kind).filter(|message| Some(*message) != why) {
-            lines.push(format!("{label}: {message}"));
-        }
-    }
-    lines.extend(keys(cluster));
-    lines.extend(level(cluster));
-    lines.extend(backup(cluster));
-    lines.extend(capacity(cluster));
-    let autoscaling = cluster.status.as_ref().and_then(|status| status.autoscaling.as_ref());
-    lines.extend(autoscaling.map(|it| format!("autoscaling: desired cells: {}; {}", it.desired_cells, it.message)));
-    lines.extend(condition(cluster, "GatewaysReady").map(|gateways| format!("gateways: {}", gateways.message)));
+fn tables(cells: &[ChatCellObject], moves: &[RangeMoveObject]) -> Vec<Vec<String>> {
     let rows = cells.iter().map(|cell| {
         let status = cell.status.clone().unwrap_or_default();
         let offline = if cell.spec.offline == Some(true) { " (offline)" } else { "" };
@@ -113,7 +129,6 @@ fn sections(cluster: &ChatClusterObject, cells: &[ChatCellObject], moves: &[Rang
             load(|load| load.sessions.to_string()),
         ]
     });
-    lines.push(String::new());
     let table = align(&[HEADERS.map(str::to_owned)].into_iter().chain(rows).collect::<Vec<_>>());
     let active_moves = moves.iter().filter_map(|range_move| {
         let status = range_move
@@ -122,56 +137,7 @@ fn sections(cluster: &ChatClusterObject, cells: &[ChatCellObject], moves: &[Rang
             .filter(|status| matches!(status.phase, Phase::Moving | Phase::Held | Phase::Blocked))?;
         Some(format!("{} to {}: {}, {}", range_move.spec.range, range_move.spec.to, status.progress, status.message))
     });
-    [lines, table, active_moves.collect()]
-}
-
-/// The state of the keys, of mutual TLS and of the backend settings, unless it is normal or already shown.
-fn keys(cluster: &ChatClusterObject) -> impl Iterator<Item = String> {
-    let is_normal = |reason: &str| matches!(reason, "KeysLoaded" | "TlsRequired" | "BackendSupported" | "Healthy");
-    [
-        ("Owner", "owner"),
-        ("Wiped", "wipe"),
-        ("KeysInSync", "keys"),
-        ("MutualTls", "mutual TLS"),
-        ("BackendActive", "backend"),
-        ("AttachmentsOwned", "attachments"),
-        ("ColdStorageHealthy", "cold storage"),
-    ]
-    .into_iter()
-    .filter_map(move |(kind, label)| {
-        let Condition { reason, message, .. } = condition(cluster, kind)?;
-        (!is_normal(reason) && why_not_ready(cluster) != Some(message.as_str())).then(|| format!("{label}: {message}"))
-    })
-}
-
-/// The state of the backup if there is one, and of a restore until it is done.
-fn backup(cluster: &ChatClusterObject) -> Vec<String> {
-    let Some(status) = &cluster.status else { return Vec::new() };
-    let backup = status.backup.as_ref().zip(condition(cluster, "BackedUp")).map(|(backup, condition)| {
-        let label = if condition.status == "True" { "backup" } else { "warning: backup" };
-        format!("{label} to {}: {}", backup.store, condition.message)
-    });
-    let restore = status.restore.iter().filter(|restore| restore.phase != "Done");
-    let restore = restore
-        .map(|restore| format!("restore of {}: {}: {}", restore.cells.join(", "), restore.phase, restore.message));
-    backup.into_iter().chain(restore).collect()
-}
-
-fn capacity(cluster: &ChatClusterObject) -> Vec<String> {
-    let Some(full) = cluster.status.as_ref().and_then(|status| status.capacity.as_ref()) else { return Vec::new() };
-    let bound = format!("{} in {}", full.bound_by, full.cell);
-    let summary = amount::capacity(full.used, &bound, full.cells_needed, full.full_in_days);
-    [&summary].into_iter().chain(&full.message).map(|line| format!("capacity: {line}")).collect()
-}
-
-/// None until a cell is bootstrapped, and with an operator that does not report levels.
-fn level(cluster: &ChatClusterObject) -> Option<String> {
-    let status = cluster.status.as_ref()?;
-    let pending = status.upgrade.as_ref().and_then(|upgrade| {
-        let (supported, since) = (upgrade.supported_level, upgrade.supported_since.as_ref()?.0);
-        Some(format!(" (all replicas have supported level {supported} since {since}; the upgrade is not finalized)"))
-    });
-    Some(format!("feature level: {}{}", status.level?, pending.unwrap_or_default()))
+    vec![table, active_moves.collect()]
 }
 
 #[cfg(test)]
@@ -210,15 +176,15 @@ pub(super) mod tests {
             ("Degraded", "True", "c0-1 is down"),
             ("Progressing", "True", "wait for c0-1"),
         ]);
-        let lines = sections(&unhealthy, &[], &[]).concat();
-        assert_eq!(lines[..2], ["cluster demo: not ready: c0-1 is down", "progressing: wait for c0-1"]);
+        let lines = summary(&unhealthy, &[], &[]).sections().concat();
+        assert_eq!(lines[..2], ["cluster demo: not ready: c0-1 is down", "  Progressing: wait for c0-1"]);
     }
 
     #[test]
     fn a_cluster_is_not_ready_until_its_spec_is_observed() {
         let mut changed = cluster(&[("Ready", "True", "all is well")]);
         changed.metadata.generation = Some(2);
-        assert_eq!(sections(&changed, &[], &[])[0][0], format!("cluster demo: not ready: {NOT_OBSERVED}"));
+        assert_eq!(summary(&changed, &[], &[]).sections()[0][0], format!("cluster demo: not ready: {NOT_OBSERVED}"));
     }
 
     #[test]
@@ -226,12 +192,12 @@ pub(super) mod tests {
         let line = |status: Value| {
             let mut cluster = cluster(&[]);
             cluster.status = Some(serde_json::from_value(status).unwrap());
-            sections(&cluster, &[], &[])[0][1].clone()
+            summary(&cluster, &[], &[]).sections()[0][1].clone()
         };
-        assert_eq!(line(json!({ "level": 2, "upgrade": { "supportedLevel": 2 } })), "feature level: 2");
+        assert_eq!(line(json!({ "level": 2, "upgrade": { "supportedLevel": 2 } })), "  feature level 2");
         assert_eq!(
             line(json!({ "level": 1, "upgrade": { "supportedLevel": 2, "supportedSince": "2026-01-01T00:00:00Z" } })),
-            "feature level: 1 (all replicas have supported level 2 since 2026-01-01T00:00:00Z; the upgrade is not finalized)"
+            "  feature level 1; all replicas have supported level 2 since 2026-01-01T00:00:00Z, but the upgrade is not finalized"
         );
     }
 
@@ -244,8 +210,8 @@ pub(super) mod tests {
         let mut cluster = cluster(&[("Ready", "True", "healthy")]);
         cluster.status.as_mut().unwrap().capacity = serde_json::from_value(full.clone()).unwrap();
         assert_eq!(
-            sections(&cluster, &[], &[])[0][1..3],
-            ["capacity: 91% used (disk in c1), 3 cells needed, data limit reached in 12 days", "capacity: why"]
+            summary(&cluster, &[], &[]).sections()[0][2..4],
+            ["  capacity: 91% used (disk in c1), 3 cells needed, data limit reached in 12 days", "  capacity: why"]
         );
         let [current, stale] = [None, Some("no operator")].map(|why| super::json(&cluster, why).unwrap());
         assert_eq!([&current["capacity"], &current["ready"], &stale["ready"]], [&full, &json!(true), &json!(false)]);
@@ -256,7 +222,7 @@ pub(super) mod tests {
         let load = json!({ "messagesPerS": 12, "megabytes": 3400, "sessions": 7, "toldAt": "2026-01-01T00:00:00Z" });
         let seen = json!({ "replicas": "3/3", "leader": "c0-2", "ranges": 4, "load": load });
         let cells = [cell("c0", &Value::Null, &seen), cell("c1", &json!(true), &Value::Null)];
-        let lines = sections(&cluster(&[("Ready", "True", "all is well")]), &cells, &[]).concat();
+        let lines = summary(&cluster(&[("Ready", "True", "all is well")]), &cells, &[]).sections().concat();
         let words = |line: &str| line.split_whitespace().map(str::to_owned).collect::<Vec<_>>().join(" ");
         assert_eq!(lines[0], "cluster demo: ready");
         assert_eq!(words(&lines[3]), "c0 3/3 c0-2 4 12 3.4 GB 7");

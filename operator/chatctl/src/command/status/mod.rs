@@ -35,7 +35,7 @@ async fn report(args: &StatusArgs, data: &DataArgs) -> anyhow::Result<Report> {
     };
     let sections = match args.output {
         Output::Json => vec![vec![serde_json::to_string(&json::Report::of(&view))?]],
-        Output::Table => table::render(&view),
+        Output::Table => table::summary(&view).sections(),
     };
     Ok(Report::new(sections, view.health.is_ready()))
 }

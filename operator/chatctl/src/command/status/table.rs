@@ -1,7 +1,8 @@
-//! The status as human-readable tables.
+//! The status of a local cluster for people.
 
-use cell_types::{KeyRange, ReplicaName};
-use operator_terminal::amount::{self, bytes, thousandths};
+use cell_types::{KeyRange, Level, ReplicaName};
+use operator_commands::status::summary::{self, Summary};
+use operator_terminal::amount::{bytes, thousandths};
 use operator_terminal::table::align;
 
 use crate::local::api;
@@ -10,41 +11,67 @@ use crate::show::{backups, moves};
 use planner::manual_moves::{Ownership, unowned};
 use planner::{Condition, ConditionKind, Levels, Policy, capacity, levels};
 
-/// Whether to print a condition. Most are omitted while they are in their normal state.
-fn is_noteworthy(condition: &Condition, view: &View) -> bool {
-    match condition.kind {
-        ConditionKind::Ready | ConditionKind::Owner | ConditionKind::Wiped => true,
-        ConditionKind::BackedUp => view.desired.backup.is_some(),
-        ConditionKind::BackendActive | ConditionKind::AttachmentsOwned | ConditionKind::ColdStorageHealthy => {
-            !condition.holds
-        }
-        _ => condition.holds,
+pub(super) fn summary(view: &View) -> Summary {
+    let (desired, observed, conditions) = (&view.desired, &view.observed, &view.health.conditions);
+    let not_ready = conditions.iter().find(|condition| condition.kind == ConditionKind::Ready && !condition.holds);
+    let condition = |it: &Condition| summary::Condition {
+        kind: it.kind.to_string(),
+        holds: it.holds,
+        reason: it.reason.to_owned(),
+        message: it.message.clone(),
+    };
+    let api =
+        view.pids.keys().find_map(|replica| api::url(&view.cluster, replica)).map(|url| format!("server API at {url}"));
+    let rebalancing = view.cluster.rebalancing.then(|| "a rebalance is in progress".to_owned());
+    Summary {
+        cluster: view.cluster.cluster.to_string(),
+        why_not_ready: not_ready.map(|condition| condition.message.clone()),
+        stale: None,
+        conditions: conditions.iter().map(condition).collect(),
+        backup: planner::view::backup(desired, observed).map(|it| summary::Backup {
+            store: it.store,
+            restorable_from: it.restorable_from,
+            last_verified: it.last_verified,
+        }),
+        restore: planner::view::restore(observed).map(|it| summary::Restore {
+            era: it.era,
+            cells: it.cells,
+            phase: it.phase,
+            message: it.message,
+            empty_ranges: it.empty_ranges,
+        }),
+        cold: planner::view::cold(desired, observed).map(|it| summary::Cold {
+            store: it.store,
+            messages: it.messages,
+            bytes: it.bytes,
+        }),
+        capacity: capacity::assess(desired, observed, desired.capacity_target()).map(|it| summary::Capacity {
+            used: it.used,
+            bound_by: it.bound_by.to_string(),
+            cell: it.cell.to_string(),
+            cells_needed: it.cells_needed.into(),
+            full_in_days: it.full_in_days,
+            message: it.message,
+        }),
+        autoscaling: view.autoscaling().map(|it| (it.desired_cells.into(), it.message)),
+        level: level(view),
+        notes: api.into_iter().chain(rebalancing).chain(view.drained()).collect(),
+        tables: tables(view),
     }
 }
 
-/// The sections: summary, replicas, gateways, ranges, moves, backups, and the replicas' status messages.
-pub(super) fn render(view: &View) -> Vec<Vec<String>> {
-    let ready = if view.health.is_ready() { "ready" } else { "not ready" };
-    let mut lines = vec![format!("cluster {}: {ready}", view.cluster.cluster)];
-    for condition in view.health.conditions.iter().filter(|condition| is_noteworthy(condition, view)) {
-        lines.push(format!("  {}{}: {}", if condition.holds { "" } else { "Not " }, condition.kind, condition.message));
-    }
-    lines.extend(backups::summary(view).iter().map(|line| format!("  {line}")));
-    lines.extend(
-        planner::view::cold(&view.desired, &view.observed)
-            .map(|cold| format!("  {}", operator_terminal::amount::sealed(cold.messages, cold.bytes, &cold.store))),
-    );
-    let api = view.pids.keys().find_map(|replica| api::url(&view.cluster, replica));
-    lines.extend(api.map(|url| format!("  server API at {url}")));
-    lines.extend(capacity(view));
-    lines.extend(
-        view.autoscaling().map(|it| format!("  autoscaling: desired cells: {}; {}", it.desired_cells, it.message)),
-    );
-    lines.extend(level(view));
-    if view.cluster.rebalancing {
-        lines.push("  a rebalance is in progress".to_owned());
-    }
-    lines.extend(view.drained().map(|line| format!("  {line}")));
+/// None while no bootstrapped cell responds.
+fn level(view: &View) -> Option<(Level, Option<String>)> {
+    let Levels { active, supported } = levels(&view.observed);
+    let state = match view.desired.finalize {
+        Policy::Automatic => "is being finalized",
+        Policy::Manual => "is waiting to be finalized: restart `chatctl up -f` with `spec.upgrade.finalize: automatic`",
+    };
+    Some((active?, supported.filter(|_| supported > active).map(|next| format!("the upgrade to level {next} {state}"))))
+}
+
+/// Replicas, gateways, ranges, moves, backups, and the replicas' status messages.
+fn tables(view: &View) -> Vec<Vec<String>> {
     let headers = ["REPLICA", "ROLE", "STATE", "PID", "CLIENT", "CONNS", "COMMITTED", "APPLIED"];
     let mut rows = vec![headers.map(str::to_owned)];
     rows.extend(
@@ -56,29 +83,7 @@ pub(super) fn render(view: &View) -> Vec<Vec<String>> {
         .iter()
         .flat_map(|(replica, status)| status.messages.iter().map(move |message| format!("{replica}: {message}")));
     let (replicas, gateways) = (align(&rows), view.gateway_lines());
-    vec![lines, replicas, gateways, ranges, moves::lines(view).collect(), backups::table(view), messages.collect()]
-}
-
-/// Empty while no cell has a serving leader.
-fn capacity(view: &View) -> Vec<String> {
-    let Some(assessment) = capacity::assess(&view.desired, &view.observed, view.desired.capacity_target()) else {
-        return Vec::new();
-    };
-    let bound = format!("{} in {}", assessment.bound_by, assessment.cell);
-    let summary = amount::capacity(assessment.used, &bound, assessment.cells_needed.into(), assessment.full_in_days);
-    [summary].into_iter().chain(assessment.message).map(|line| format!("  capacity: {line}")).collect()
-}
-
-/// None while no bootstrapped cell responds.
-fn level(view: &View) -> Option<String> {
-    let Levels { active, supported } = levels(&view.observed);
-    let line = format!("  feature level {}", active?);
-    let Some(next) = supported.filter(|_| supported > active) else { return Some(line) };
-    let state = match view.desired.finalize {
-        Policy::Automatic => "is being finalized",
-        Policy::Manual => "is waiting to be finalized: restart `chatctl up -f` with `spec.upgrade.finalize: automatic`",
-    };
-    Some(format!("{line}; the upgrade to level {next} {state}"))
+    vec![replicas, gateways, ranges, moves::lines(view).collect(), backups::table(view), messages.collect()]
 }
 
 fn row(view: &View, replica: &ReplicaName, client: String) -> [String; 8] {
@@ -120,11 +125,14 @@ fn ranges(owned: &[Ownership<'_>]) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use cell_types::Level;
     use planner::manual_moves::owned;
 
     use super::*;
     use crate::local::example::{observed, status};
+
+    fn render(view: &View) -> Vec<Vec<String>> {
+        summary(view).sections()
+    }
 
     #[test]
     fn the_level_is_shown_and_so_is_an_upgrade_that_is_waiting_to_be_finalized() {
@@ -133,9 +141,9 @@ mod tests {
 
         let replica = status(&mut view.observed, "c0");
         (replica.level, replica.level_supported) = (Level::OLDEST, Level::NEWEST);
-        assert_eq!(level(&view).unwrap(), "  feature level 7; the upgrade to level 8 is being finalized");
+        assert_eq!(render(&view)[0].last().unwrap(), "  feature level 7; the upgrade to level 8 is being finalized");
         view.desired.finalize = Policy::Manual;
-        assert!(level(&view).unwrap().contains("level 8 is waiting to be finalized"));
+        assert!(render(&view)[0].last().unwrap().contains("level 8 is waiting to be finalized"));
     }
 
     #[test]

@@ -1,24 +1,24 @@
 //! Turns requests for a restore into the stored order that the planner carries out.
 //!
-//! An administrator sets `spec.restore` or `spec.recovery` of a `ChatCell`. The operator checks the request once,
+//! An administrator sets `spec.restore` of a `ChatCell`. The operator checks the request once,
 //! responds in the status, and removes it, because the administrator accepted a loss for the cell as it was then, not
 //! for its next outage. The order for a whole cluster follows from the `ChatCluster`'s `spec.restore`.
 //!
 //! [`next_task`] is pure and part of the build step. [`perform`] comes before the apply step.
 
 use cell_admin::client;
+use cell_types::ReplicaName;
 use cell_types::restore::LoadSource;
-use cell_types::{CellName, ReplicaName};
 use crds::ChatCellObject;
 use crds::backup_settings::ClusterSettings;
-use crds::chat_cell::{Recovery, Response};
+use crds::chat_cell::Response;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::api::{Patch, PatchParams};
 use kube::{Resource, ResourceExt};
 use operator_admin_bridge::{CheckedOrder, check_order};
 use planner::names::number_after;
-use planner::restore::{self, Order, Phase, Refusal, Restore};
-use planner::{Desired, Observed, recovery};
+use planner::restore::{self, Order, Phase, Restore};
+use planner::{Desired, Observed};
 use serde_json::json;
 
 use crate::cluster::apply::write_cluster_state;
@@ -68,7 +68,7 @@ pub(crate) fn next_task(
     now_s: u64,
 ) -> Option<Task> {
     let cells = existing.cells.iter().flatten().enumerate();
-    let tasks = cells.filter_map(|(position, cell)| task_of_cell(position, cell, observed, cluster_state));
+    let tasks = cells.filter_map(|(position, cell)| task_of_cell(position, cell, cluster_state));
     // A request gets its response before another one can replace it in the cluster state, or it would seem new again.
     if let Some(task) = tasks.min_by_key(|task| matches!(task, Task::Check { .. })) {
         return Some(task);
@@ -85,56 +85,16 @@ pub(crate) fn next_task(
     }
 }
 
-fn task_of_cell(
-    cell: usize,
-    object: &ChatCellObject,
-    observed: &Observed,
-    cluster_state: &ClusterState,
-) -> Option<Task> {
-    let spec = &object.spec;
-    if spec.restore.is_none() && spec.recovery.is_none() {
-        return None;
-    }
+fn task_of_cell(cell: usize, object: &ChatCellObject, cluster_state: &ClusterState) -> Option<Task> {
+    let request = object.spec.restore.as_ref()?;
     let response = object.status.as_ref().and_then(|status| status.request.as_ref());
-    let has_response = response.is_some_and(|response| Some(response.generation) == object.metadata.generation);
-    if cluster_state.was_requested_by(&object.metadata) {
-        // `kubectl chat recover` may report a failure if `spec.recovery` goes before the cell is recovered.
-        let runs =
-            cluster_state.restore.as_ref().is_some_and(|restore| !matches!(restore.phase, Phase::Done | Phase::Failed));
-        let stays = spec.restore.is_none() && runs;
-        return if has_response { (!stays).then_some(Task::Remove { cell }) } else { Some(Task::Confirm { cell }) };
-    }
-    if has_response {
-        return Some(Task::Remove { cell });
-    }
-    let order = match &spec.restore {
-        Some(request) => request.order().map_err(|error| error.to_string()),
-        None => {
-            let order = order_of_recovery(&spec.cell.parse().ok()?, spec.recovery.as_ref()?, observed, cluster_state)?;
-            order.map_err(|refusal| refusal.to_string())
-        }
-    };
-    Some(Task::Check { cell, order })
-}
-
-/// None for a request that was carried out earlier.
-fn order_of_recovery(
-    cell: &CellName,
-    request: &Recovery,
-    observed: &Observed,
-    cluster_state: &ClusterState,
-) -> Option<Result<Order, Refusal>> {
-    let (requested, next) = (u64::from(request.incarnation), cluster_state.incarnation(cell).get() + 1);
-    if requested != next {
-        return (requested > next).then_some(Err(Refusal::WrongIncarnation { asked: requested, next }));
-    }
-    let Ok(from) = request.from.as_ref().map(|from| from.parse::<ReplicaName>()).transpose() else {
-        return Some(Err(Refusal::NoData(cell.clone())));
-    };
-    // An invalid range or cell names none, and the refusal says which ones are needed.
-    let without = request.without.iter().flatten().filter_map(|cell| cell.parse().ok()).collect();
-    let empty = request.empty.iter().flatten().filter_map(|range| range.parse().ok()).collect();
-    Some(restore::order_of_recover(observed, cell, &recovery::Order { from, empty, without }))
+    Some(if response.is_some_and(|response| Some(response.generation) == object.metadata.generation) {
+        Task::Remove { cell }
+    } else if cluster_state.was_requested_by(&object.metadata) {
+        Task::Confirm { cell }
+    } else {
+        Task::Check { cell, order: request.order().map_err(|error| error.to_string()) }
+    })
 }
 
 /// Performs the plan's task. `existing` then has the `ChatCell`s as they were written.
@@ -261,7 +221,7 @@ async fn respond(
 }
 
 async fn remove(scope: Scope<'_>, cell: &mut ChatCellObject) -> kube::Result<Performed> {
-    let spec = json!({ "restore": null, "recovery": null });
+    let spec = json!({ "restore": null });
     let patch = Patch::Merge(json!({ "metadata": { "resourceVersion": cell.resource_version() }, "spec": spec }));
     *cell = scope.api::<ChatCellObject>().patch(&cell.name_any(), &PatchParams::default(), &patch).await?;
     Ok(Performed::Continue)

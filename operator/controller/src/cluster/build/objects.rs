@@ -69,7 +69,7 @@ pub(crate) fn chat_cell(spec: &ValidatedSpec, cell: &CellName) -> Value {
     let cluster = spec.names.0.clone();
     to_json(&ChatCellObject {
         metadata: cell_metadata(spec, cell),
-        spec: crds::chat_cell::Spec { cluster, cell: cell.to_string(), offline: None, recovery: None, restore: None },
+        spec: crds::chat_cell::Spec { cluster, cell: cell.to_string(), offline: None, restore: None },
         status: None,
     })
 }
