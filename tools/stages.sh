@@ -205,7 +205,10 @@ stage_web() {
         skip web "$missing"
     elif from_debian chromium=chromium openssl=openssl; then
         step "web" tools/web/test.sh
-        if [ -n "${LONG:-}" ]; then step "web: mobile app" apps/mobile/test.sh; fi
+        if [ -n "${LONG:-}" ]; then
+            step_with "web: Firefox" "from_debian firefox-esr=firefox-esr" env TEST_BROWSER=firefox tools/web/test.sh
+            step "web: mobile app" apps/mobile/test.sh
+        fi
     else
         skip "web: tests with a browser or a cluster" "$missing"
         step "web: client" env -u CHATCTL bash -c 'npm ci --ignore-scripts --loglevel=error && npm run check && node tools/web/run.mjs'

@@ -4,6 +4,9 @@
 # Without LONG=1, only the tests in default-tests.txt run.
 set -euo pipefail
 
+# With TEST_BROWSER=firefox, only these run. Playwright cannot tap, trace or watch sockets in Firefox, which several of the others need.
+readonly PORTABLE=(page-blocking page-compose page-far page-messages page-options page-rooms page-search.test page-streams page-waiting)
+
 if [ ! -x "${CHATCTL:-}" ]; then
     echo "CHATCTL must be the path of the chatctl binary, and is '${CHATCTL:-}'" >&2
     exit 1
@@ -24,5 +27,6 @@ npm run --silent check
 node apps/web/build.mjs --check
 node apps/console/build.mjs --check
 # Not by npm, which does not pass on every signal.
+if [ -n "${TEST_BROWSER:-}" ]; then exec node tools/web/run.mjs "${PORTABLE[@]}"; fi
 if [ -n "${LONG:-}" ]; then exec node tools/web/run.mjs; fi
 exec node tools/web/run.mjs --default

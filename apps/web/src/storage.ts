@@ -45,4 +45,6 @@ export function forgetUser(user: string): void {
     write("session", userKey(kind, user), undefined);
   }
   write("session", TOKEN_KEY, undefined);
+  // Release 0.3.0 wrote it.
+  write("local", "recent emoji", undefined);
 }

@@ -7,7 +7,7 @@ import { after, before, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 import type axeCore from "axe-core";
 import { build } from "esbuild";
-import { type Browser, type BrowserContext, type BrowserContextOptions, chromium, firefox, type Locator, type Page } from "playwright-core";
+import { type Browser, type BrowserContext, type BrowserContextOptions, chromium, type Locator, type Page } from "playwright-core";
 import { address, skip } from "../../../sdk/typescript/tests/cluster.ts";
 
 const ACTION_TIME_MAX_MS = 15_000;
@@ -15,7 +15,11 @@ const ACTION_TIME_MAX_MS = 15_000;
 /** Without the last one, a page of another site would have to ask people before it connects to this machine. */
 const ARGS = ["--no-sandbox", "--disable-gpu", "--use-fake-device-for-media-stream", "--disable-features=LocalNetworkAccessChecks"];
 
+export const IS_FIREFOX = process.env["TEST_BROWSER"] === "firefox";
+
 let browser: Browser;
+/** Firefox fails to open two windows at once. */
+let opened: Promise<unknown> = Promise.resolve();
 let server = "";
 
 if (!skip) {
@@ -27,9 +31,16 @@ if (!skip) {
 
 function launch(): Promise<Browser> {
   const find = (command: string): string => execFileSync("sh", ["-c", command], { encoding: "utf8" }).trim();
-  if (process.env["TEST_BROWSER"] !== "firefox") return chromium.launch({ executablePath: find("command -v chromium"), args: ARGS });
-  // This channel drives an ordinary Firefox over WebDriver BiDi. Without a display, Firefox assumes that nothing can hover.
-  const firefoxUserPrefs = { "media.navigator.streams.fake": true, "ui.primaryPointerCapabilities": 6, "ui.allPointerCapabilities": 6 };
+  if (!IS_FIREFOX) return chromium.launch({ executablePath: find("command -v chromium"), args: ARGS });
+  // From 1.65, Playwright sends a command that Firefox 157 does not know yet, so an older release drives it, over WebDriver BiDi.
+  const { firefox } = createRequire(import.meta.url)("playwright-core-firefox") as typeof import("playwright-core");
+  const firefoxUserPrefs = {
+    // Without a display, Firefox assumes that nothing can hover.
+    "ui.primaryPointerCapabilities": 6,
+    "ui.prefersReducedMotion": 1,
+    // No route reaches a worker's requests, so it would serve the embedded page.
+    "dom.serviceWorkers.enabled": !process.env["PAGE_FROM_DISK"],
+  };
   return firefox.launch({ channel: "moz-firefox", executablePath: find("command -v firefox-esr || command -v firefox"), firefoxUserPrefs });
 }
 
@@ -54,7 +65,10 @@ export async function open(t: TestContext, path: string, { at = server, isCutOff
   });
   if (process.env["PAGE_FROM_DISK"]) await serveFromDisk(context);
   await prepare?.(context);
-  const page = await context.newPage();
+  if (IS_FIREFOX) await context.addInitScript(revealFilledText);
+  const opening = opened.then(() => context.newPage());
+  opened = Promise.allSettled([opening]);
+  const page = await opening;
   page.setDefaultTimeout(ACTION_TIME_MAX_MS);
   page.on("pageerror", (error) => complaints.push(error.message));
   // What the policy of the server forbids is an error here, too.
@@ -65,6 +79,12 @@ export async function open(t: TestContext, path: string, { at = server, isCutOff
   });
   await page.goto(`http://${at}${path}`);
   return page;
+}
+
+/** In Firefox, Playwright fills a field by assigning its `value`, which React takes for its own doing unless it forgets that value. */
+function revealFilledText(): void {
+  const forget = ({ isTrusted, target }: Event): unknown => isTrusted || (target as { _valueTracker?: { setValue(value: string): void } })._valueTracker?.setValue("\0");
+  addEventListener("input", forget, { capture: true });
 }
 
 /** Replaces the page that is embedded in the server with the current sources, so that a change needs no Rust build. */

@@ -28,7 +28,7 @@ for (const [width, options] of WIDTHS) {
     await arrowTo(hits.filter({ hasText: "Team" }));
     await message(page, "under the stone").and(page.locator(":focus")).waitFor();
 
-    await page.goBack();
+    await page.evaluate(() => history.back());
     await b.delete(group, 1);
     await page.getByText("1 message found").waitFor();
     await find.fill("filler");

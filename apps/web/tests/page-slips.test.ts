@@ -59,6 +59,13 @@ test("the microphone records AAC, ends when its controls vanish, and is not star
   await page.getByRole("button", { name: "Send", exact: true }).dblclick();
   await reached(page, "Sent");
   assert.deepEqual([await message(page, "Once").count(), await page.getByRole("timer").count()], [1, 0]);
+  await field(page).fill("Not yet");
+  await message(page, "Once").tap();
+  await page.getByRole("menuitem", { name: "Edit" }).tap();
+  await field(page).fill("Twice");
+  await page.getByRole("button", { name: "Send", exact: true }).dblclick();
+  await message(page, "Twice").waitFor();
+  assert.equal(await field(page).inputValue(), "Not yet");
 
   const record = async (): Promise<void> => {
     await page.getByRole("button", { name: "Record a voice message" }).tap();

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { defined } from "chatcells/ui";
 import type { Locator, Page } from "playwright-core";
-import { assertAccessible, type Opening } from "./browser.ts";
+import { assertAccessible, IS_FIREFOX, type Opening } from "./browser.ts";
 
 /** axe would measure the contrast of a dialog that is still fading in. */
 export const DESKTOP: Opening = { reducedMotion: "reduce" };
@@ -18,7 +18,9 @@ export async function tabTo(target: Locator): Promise<void> {
   await target.waitFor();
   for (let stop = 0; stop < TAB_STOPS_MAX; stop++) {
     if (await target.evaluate((element) => element === document.activeElement)) return;
-    await target.page().keyboard.press("Tab");
+    // After the last stop, Firefox leaves the page for its own toolbar.
+    const isBack = IS_FIREFOX && (await target.evaluate((element) => element.compareDocumentPosition(document.activeElement ?? element) & Node.DOCUMENT_POSITION_FOLLOWING));
+    await target.page().keyboard.press(isBack ? "Shift+Tab" : "Tab");
   }
   assert.fail(`Tab does not reach ${target}`);
 }

@@ -53,8 +53,21 @@ export function browserStorage(chat: ChatClient, cluster = ""): UiStorage {
 /** Removes all that {@link browserStorage} has of a user. A sign-out does this by itself. */
 export async function clearBrowserStorage(user: string | undefined): Promise<void> {
   const owner = ` ${JSON.stringify([user]).slice(0, -1)},`;
-  for (const key of Object.keys(localStorage)) if (key.slice(key.indexOf(" ")).startsWith(owner)) localStorage.removeItem(key);
-  await withStore(async (store) => store.write((await store.list(filePrefix(user))).map(([key]) => [key, undefined])));
+  for (const key of localKeys()) if (key.slice(key.indexOf(" ")).startsWith(owner)) localStorage.removeItem(key);
+  // A browser that refuses the database has stored nothing in it.
+  const [opened] = await Promise.allSettled([indexedDbStore(DATABASE)]);
+  if (opened.status === "rejected") return;
+  const store = opened.value;
+  await store.write((await store.list(filePrefix(user))).map(([key]) => [key, undefined])).finally(() => store.close());
+}
+
+/** There are none where Web Storage is disabled. */
+function localKeys(): string[] {
+  try {
+    return Object.keys(localStorage);
+  } catch {
+    return [];
+  }
 }
 
 function filePrefix(user = ""): string {

@@ -130,7 +130,7 @@ function Editor({ conv, thread, fieldRef, onSent, timer }: ComposerProps & { tim
       <div className="field">
         <div className="grower" data-text={text || placeholder}>
           <textarea
-            ref={field} rows={1} dir="auto" enterKeyHint="send" aria-label={label} placeholder={placeholder} value={text}
+            ref={field} rows={1} dir={text ? "auto" : undefined} enterKeyHint="send" aria-label={label} placeholder={placeholder} value={text}
             {...choices.aria} {...{ onChange, onKeyDown, onPaste }}
             onSelect={({ currentTarget }) => setCaret(currentTarget.selectionEnd)}
             onBlur={() => setCaret(undefined)}
@@ -141,7 +141,8 @@ function Editor({ conv, thread, fieldRef, onSent, timer }: ComposerProps & { tim
         {takesFiles && recordingFormat() && <IconButton icon="microphone" label={t("Record a voice message")} disabled={isRecording} onClick={({ detail }) => detail < 2 && setIsRecording(true)} />}
         <input ref={picker} type="file" multiple hidden onChange={picked} />
       </div>
-      <IconButton type="submit" className="send" icon="send" label={t("Send")} />
+      {/* After an edit, a second tap would send the draft that has returned. */}
+      <IconButton type="submit" className="send" icon="send" label={t("Send")} onClick={(event) => event.detail > 1 && event.preventDefault()} />
     </form>
   );
 }

@@ -84,7 +84,8 @@ export function Main(props: ComponentProps<"section">): ReactElement {
 
 /** For a name, which no browser must complete or correct. */
 export function TextField({ label, ...props }: { label?: ReactNode } & ComponentProps<"input">): ReactElement {
-  const field = <input type="text" dir="auto" autoComplete="off" autoCapitalize="none" spellCheck={false} {...props} />;
+  // An empty field has the page's direction.
+  const field = <input type="text" dir={props.value === "" ? undefined : "auto"} autoComplete="off" autoCapitalize="none" spellCheck={false} {...props} />;
   // biome-ignore lint/a11y/noLabelWithoutControl: it is in `field`
   return label === undefined ? field : <label>{label}{field}</label>;
 }

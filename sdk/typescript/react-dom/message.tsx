@@ -66,7 +66,7 @@ export const Message = memo(function Message({ host, message, quoted, first, las
           </button>
         )}
       </div>
-      {reactionTotals(message).length > 0 && <Reactions host={host} message={message} />}
+      {(message.counts || Object.keys(message.reactions).length > 0) && <Reactions host={host} message={message} />}
       {replies > 0 && host.openThread && cseq !== undefined && (
         <Button className="replies" tabIndex={-1} onClick={() => host.openThread?.(cseq)}>
           <Icon name="thread" />
@@ -118,7 +118,7 @@ function LinkPreview({ meta }: { meta: unknown }): ReactNode {
   );
 }
 
-function Reactions({ host, message }: { host: MessageHost; message: ShownMessage }): ReactElement {
+function Reactions({ host, message }: { host: MessageHost; message: ShownMessage }): ReactNode {
   const [chat, ui, { t, user, nameOf }] = [useChat(), useUi(), useReading()];
   const chips = reactionTotals(message).map(({ key: sign, users, count }) => {
     const mine = user !== undefined && users.includes(user);
@@ -133,7 +133,7 @@ function Reactions({ host, message }: { host: MessageHost; message: ShownMessage
       </Button>
     );
   });
-  return <div className="reactions">{chips}</div>;
+  return chips.length > 0 && <div className="reactions">{chips}</div>;
 }
 
 function Failure({ place, message }: { place: string; message: ClientMessage }): ReactElement {

@@ -56,6 +56,10 @@ test("an edit keeps the mention of a renamed user, shows at once, and leaves wha
   await sending;
   const shown = rig.models.changes.message("a", defined(rig.chat.messages("a")[0]));
   assert.deepEqual([shown.body, shown.waiting?.length, draft.state.text], [{ text: "Bye, @Maria", mentions: ["m2"] }, 1, "next"]);
+  draft.edit(shown);
+  draft.setText("Bye");
+  await draft.send();
+  assert.equal(rig.chat.pendingChanges()[1]?.command["body"], "Bye");
 });
 
 test("waiting changes show at once, and those that are taken back never reach the server", async (t) => {

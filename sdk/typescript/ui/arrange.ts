@@ -5,6 +5,7 @@ import { dayNumber } from "./time.ts";
 
 /** Messages of one sender no further apart than this look like one. */
 const TOGETHER_MS_MAX = 5 * 60_000;
+const QUARTER_MS = 15 * 60_000;
 
 export type Row =
   | { readonly kind: "day"; readonly key: string; readonly ts: number }
@@ -87,7 +88,8 @@ function together(one: Message | undefined, next: Message | undefined): boolean 
 }
 
 function sameDay(one: Message, next: Message): boolean {
-  return dayNumber(one.ts) === dayNumber(next.ts);
+  // Days change only at full quarters of an hour, in every time zone. This spares most rows the calendar.
+  return Math.floor(one.ts / QUARTER_MS) === Math.floor(next.ts / QUARTER_MS) || dayNumber(one.ts) === dayNumber(next.ts);
 }
 
 /** Where the first message stands whose `cseq` is at least this; those in the outbox have none yet and come last. */

@@ -59,6 +59,7 @@ export class WaitingChanges extends Model<WaitingState> {
   /** The message as it will be. It is the same object if no change concerns it. */
   message(place: string, message: ClientMessage): ShownMessage {
     const { waiting, confirmed } = this.state;
+    if (waiting.length + confirmed.length === 0) return message;
     const concerns = (change: PendingChange): boolean => change.conv === place && message.cseq !== undefined && change.command["cseq"] === message.cseq;
     return changedMessage(message, confirmed.filter(concerns), waiting.filter(concerns), this.#chat.user ?? "");
   }
