@@ -112,7 +112,6 @@ test("files that were queued for two people reach the right ones after a restart
     await write(page, `for ${user}`);
     await reached(page, `for ${user}`, "Sending");
   }
-  // Writes reach the store in order.
   await field(page).fill("a later draft");
   await untilStored(page, "a later draft");
   await page.reload();
@@ -127,7 +126,8 @@ test("a new token for an expired one keeps the outbox", async (t) => {
   await page.goto(`${site.url}#to=${bob}`);
   site.setOffline(true);
   await write(page, "kept");
-  await page.getByText("Offline.").last().waitFor();
+  await field(page).fill("a later draft");
+  await untilStored(page, "a later draft");
   const [key, yesterday] = [await tokenKey(), Date.now() - 86_400_000];
   t.mock.method(Date, "now").mock.mockImplementationOnce(() => yesterday);
   const expired = signToken(key, alice);

@@ -142,11 +142,15 @@ export function storedText(page: Page): Promise<string> {
   });
 }
 
-/** Writes reach the store in order, so all earlier ones are complete then. */
-export async function untilStored(page: Page, text: string): Promise<void> {
+/** Waits until the store has exactly this draft, and is no longer being written. Writes reach it in order, so all earlier ones are complete then. */
+export async function untilStored(page: Page, draft: string): Promise<void> {
   // A file cannot be read while it is being written.
-  const has = (): Promise<boolean> => storedText(page).then((stored) => stored.includes(text), (error) => (/NotReadable/.test(error.message) ? false : Promise.reject(error)));
-  for (const end = Date.now() + ACTION_TIME_MAX_MS; !(await has()); ) assert.ok(Date.now() < end, `"${text}" was not stored`);
+  const read = (): Promise<string> => storedText(page).catch((error) => (/NotReadable/.test(error.message) ? "" : Promise.reject(error)));
+  for (const end = Date.now() + ACTION_TIME_MAX_MS; ; ) {
+    const stored = await read();
+    if (stored.includes(JSON.stringify(draft)) && stored === (await read())) return;
+    assert.ok(Date.now() < end, `the draft "${draft}" was not stored`);
+  }
 }
 
 const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
