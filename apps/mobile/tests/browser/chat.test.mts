@@ -1,6 +1,8 @@
 /** Chatting, as a user of the app does it. */
 import assert from "node:assert/strict";
-import { readFile } from "node:fs/promises";
+import { readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { test } from "node:test";
 import { bodyFiles, bodyMentions } from "../../../../sdk/typescript/client/index.ts";
 import { act, attach, backend, button, field, hold, inspect, message, name, peer, reached, received, SCREEN, signedIn, tap, until, write } from "./phone.mts";
@@ -172,7 +174,10 @@ test("photos lose their metadata, and files and voice messages arrive", async (t
   await page.getByRole("dialog").locator("img").waitFor({ state: "attached" });
   await tap(page, "Close");
 
-  await attach(page, "File", { name: "big.bin", mimeType: "application/octet-stream", buffer: Buffer.alloc(25 * 1024 * 1024 + 1) });
+  const big = join(tmpdir(), `${alice}.bin`);
+  await writeFile(big, Buffer.alloc(25 * 1024 * 1024 + 1));
+  t.after(() => rm(big));
+  await attach(page, "File", big);
   await page.getByText("The file is just over 25 MB; the limit is 25 MB.").waitFor();
 });
 

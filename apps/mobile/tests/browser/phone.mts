@@ -93,8 +93,8 @@ export interface Chosen {
   readonly buffer: Buffer;
 }
 
-/** `source` is an entry of the attach menu. */
-export async function attach(page: Page, source: string, ...files: readonly Chosen[]): Promise<void> {
+/** `source` is an entry of the attach menu. Pass a large file as its path, because a buffer reaches the browser slowly. */
+export async function attach(page: Page, source: string, ...files: Chosen[] | string[]): Promise<void> {
   const [chooser] = await Promise.all([page.waitForEvent("filechooser"), tap(page, "Attach", source)]);
   await chooser.setFiles(files);
 }
