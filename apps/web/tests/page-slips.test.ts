@@ -60,7 +60,7 @@ test("the microphone records AAC, ends when its controls vanish, and is not star
   await reached(page, "Sent");
   assert.deepEqual([await message(page, "Once").count(), await page.getByRole("timer").count()], [1, 0]);
   await field(page).fill("Not yet");
-  await message(page, "Once").tap();
+  await message(page, "Once").locator(".bubble").tap();
   await page.getByRole("menuitem", { name: "Edit" }).tap();
   await field(page).fill("Twice");
   await page.getByRole("button", { name: "Send", exact: true }).dblclick();
