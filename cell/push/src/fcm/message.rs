@@ -71,6 +71,10 @@ fn notification(notification: &Notification, display: Display, now: u64, envelop
             (Some(text), Display::ByApp) => {
                 message["data"]["title"] = json!(text.title);
                 message["data"]["body"] = json!(text.body);
+                // Expo on Android displays the message by itself, and reads these names.
+                message["data"]["message"] = json!(text.body);
+                message["data"]["tag"] = json!(conversation);
+                message["data"]["channelId"] = json!("default");
                 message["apns"]["payload"]["aps"]["alert"] = json!(text);
             }
         }

@@ -140,7 +140,8 @@ async fn with_data_only_a_text_does_not_make_a_notification_message() {
     google.tokens.enqueue(grant("ya29.first"));
     let message = google.deliver(&hello()).await;
     assert!(!message.to_string().contains("notification"), "{message}");
-    assert_eq!([&message["data"]["title"], &message["data"]["body"]], ["Bob", "hello"]);
+    let shown = ["title", "body", "message", "channelId"].map(|name| &message["data"][name]);
+    assert_eq!(shown, ["Bob", "hello", "hello", "default"]);
     assert_eq!(message["apns"]["payload"]["aps"]["alert"], json!({"title": "Bob", "body": "hello"}));
 }
 
