@@ -62,7 +62,7 @@ report_missing() {
 }
 
 build() {
-    if ! $is_built; then step "build" cargo build "${BUILD[@]}" --bins --tests; fi
+    if ! $is_built; then step "build" cargo build "${BUILD[@]}" --keep-going --bins --tests; fi
     is_built=true
 }
 
@@ -107,7 +107,7 @@ stage_check() {
     else
         build
         # Cargo repeats the warnings of the build.
-        step "check: clippy" cargo build "${BUILD[@]}" --bins --tests --config 'build.warnings="deny"'
+        step "check: clippy" cargo build "${BUILD[@]}" --keep-going --bins --tests --config 'build.warnings="deny"'
         step "check: code size" check_code_size "$CHATCTL" tested
     fi
 }

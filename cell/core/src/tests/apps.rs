@@ -104,8 +104,8 @@ fn an_erasure_removes_a_reporters_comment_and_the_reports_of_an_author() {
     let mut cell = TestCell::at_newest_level();
     cell.send("alice", "bob", "insult");
     let conversation = super::test_cell::direct("alice", "bob");
-    let report = client(user("bob"), Report::new(conversation, Cseq::new(1), ReportReason::Abuse));
-    cell.apply(report);
+    let report = Report::new(conversation, Cseq::new(1), ReportReason::Abuse);
+    cell.apply(client(user("bob"), Report { comment: Some("again".to_owned()), ..report }));
     let mut comment_after = |erased| {
         cell.apply(Command::from(EraseConversation::new(user(erased), conversation, Cseq::ZERO)));
         cell.state.report(conversation, Eseq::new(2)).unwrap().map(|view| view.report.comment)

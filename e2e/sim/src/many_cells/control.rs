@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use ::planner::manual_moves::RequestedMove;
 use anyhow::ensure;
-use planner::manual_moves::RequestedMove;
 use tokio::task::LocalSet;
 use tokio::time::{Instant, sleep};
 
