@@ -101,7 +101,7 @@ pub struct BeforeSend {
     #[cfg_attr(feature = "kube", schemars(with = "Option<i32>", range(min = 50, max = 5000)))]
     pub timeout_ms: Option<u32>,
     pub on_failure: Option<OnFailure>,
-    /// The commands that the hook gets. Default: `send`, `edit`, `mk` and `add`.
+    /// The commands that the hook gets. Default: all of them.
     #[cfg_attr(feature = "kube", schemars(with = "Option<Vec<String>>", length(min = 1, max = 16), extend("items" = hook_type_schema())))]
     pub types: Option<Vec<backend::HookType>>,
 }

@@ -58,6 +58,13 @@ impl Input<'_> {
         number("cseq", &self.path::<String>("cseq")?).map(Cseq::new)
     }
 
+    /// A mistyped filter must not list everything.
+    pub(crate) fn check_query(&self, known: &[String]) -> Result<(), Failure> {
+        let mut pairs = form_urlencoded::parse(self.head.uri.query().unwrap_or_default().as_bytes());
+        let unknown = pairs.find(|(name, _)| known.iter().all(|known| known != name));
+        unknown.map_or(Ok(()), |(name, _)| Err(invalid(&truncate(name), "is not a query parameter of this route")))
+    }
+
     fn query_values(&self, name: &str) -> impl Iterator<Item = String> {
         let pairs = form_urlencoded::parse(self.head.uri.query().unwrap_or_default().as_bytes());
         pairs.filter(move |(key, _)| key == name).map(|(_, value)| value.into_owned())

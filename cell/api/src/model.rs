@@ -17,7 +17,9 @@ pub use conversation::{
 pub use events::{EventPage, Pulled, SubscriptionStatus, Subscriptions};
 pub use file::{FileLink, Reservation};
 pub use moderation::{BannedUser, Bans, Cell, CellLoad, Cells, Report, ReportId, ReportState, ReportedFile, Reports};
-pub use user::{Blocks, Erasure, ErasureState, Profile, Profiles, Revocation, Token, Unread, UserConversations};
+pub use user::{
+    BanState, Blocks, Erasure, ErasureState, Profile, Profiles, Revocation, Token, Unread, UserConversations,
+};
 
 /// JSON that is passed on byte for byte.
 pub type Raw = Box<RawValue>;

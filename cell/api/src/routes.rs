@@ -20,8 +20,8 @@ use cell_types::UserId;
 use cell_types::backend::Scope::{self, Events, Import, Moderate, Read, Users, Write};
 use http::{Method, StatusCode};
 use utoipa::OpenApi;
-use utoipa::openapi::PathItem;
-use utoipa::openapi::path::Operation;
+use utoipa::openapi::path::{Operation, ParameterIn};
+use utoipa::openapi::{PathItem, RefOr};
 
 use self::Kind::{Administrative, Traffic};
 pub use self::users::check_profile;
@@ -38,6 +38,8 @@ pub(crate) struct Route {
     /// `None` if the route needs no key.
     pub(crate) scope: Option<Scope>,
     pub(crate) kind: Kind,
+    /// The names of its query parameters.
+    pub(crate) query: Vec<String>,
     pub(crate) parse: Parse,
 }
 
@@ -114,6 +116,7 @@ routes! {
     users::issue_token: Some(Users), Administrative;
     users::revoke_tokens: Some(Users), Administrative;
     users::ban_user: Some(Moderate), Administrative;
+    users::get_ban: Some(Moderate), Traffic;
     users::unban_user: Some(Moderate), Administrative;
     users::export_user: Some(Users), Administrative;
     users::erase_user: Some(Users), Administrative;
@@ -158,7 +161,20 @@ fn route(method: Method, path: &str, operation: &Operation) -> Route {
     let row = TABLE.iter().find(|(name, ..)| operation.operation_id.as_deref() == Some(name));
     let &(_, scope, kind, parse) = row.expect("an operation is named after its function");
     let status = operation.responses.responses.keys().next().and_then(|status| status.parse().ok());
-    Route { method, path: path.to_owned(), status: status.expect("every route has a response"), scope, kind, parse }
+    let query = operation.parameters.iter().flatten().filter_map(|parameter| match parameter {
+        RefOr::T(parameter) if parameter.parameter_in == ParameterIn::Query => Some(parameter.name.clone()),
+        _ => None,
+    });
+    let query = query.collect();
+    Route {
+        method,
+        query,
+        path: path.to_owned(),
+        status: status.expect("every route has a response"),
+        scope,
+        kind,
+        parse,
+    }
 }
 
 /// A change by the backend, in this user's name or in its own.

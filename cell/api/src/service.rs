@@ -122,7 +122,7 @@ impl Api {
         if let Err(failure) = transfer::receive(body, keep).await {
             return closing(Problem(failure).into_response());
         }
-        let action = (route.parse)(&input);
+        let action = input.check_query(&route.query).and_then(|()| (route.parse)(&input));
         drop(input);
         match action.inspect(|action| record.note_action(action)) {
             Ok(Action::Call(request)) => self.call(request).await.map(|Json(body)| json(route.status, body)),

@@ -10,6 +10,7 @@ pub(crate) mod command {
     pub(crate) mod join;
     pub(crate) mod make_group;
     pub(crate) mod recall;
+    mod standing;
     pub(crate) mod update;
     pub(crate) mod view;
 }

@@ -12,6 +12,7 @@ pub(crate) mod index;
 pub(crate) mod key;
 pub(crate) mod layout;
 pub(crate) mod once;
+pub(crate) mod policy;
 pub(crate) mod position;
 pub(crate) mod prefetch;
 pub(crate) mod schema;

@@ -15,6 +15,7 @@ mod golden_restore;
 pub(crate) mod import;
 mod large_groups;
 mod moderation;
+mod policy;
 mod properties;
 mod store;
 mod subscriptions;

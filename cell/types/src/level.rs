@@ -41,6 +41,8 @@ impl Level {
     pub const UNREADABLE_HISTORY: Self = Self(8);
     /// Every change is one tagged command with its actor.
     pub const ACTORS: Self = Self(8);
+    /// Restrictions cover every deed, standing outlasts membership, and the backend has rules for edits, deletions, timers and retention.
+    pub const POLICY: Self = Self(8);
 
     /// The lowest level at which a cell serves, and that a peer must support. Below it, a replica only replays, replicates and raises
     /// its level. Only `cell/core` and storage know the lower levels.

@@ -28,6 +28,7 @@ pub mod numbered;
 pub mod origin;
 pub mod placement;
 pub mod planted;
+pub mod policy;
 pub mod push;
 pub mod range;
 pub mod reaction;

@@ -86,7 +86,9 @@ def use_users(chat, alice, bob, carol):
     assert chat.create_token(alice, ttl_ms=60_000)["exp"] > time.time() * 1000
     assert chat.revoke_tokens(alice, dev="phone")["valid_from"] > 0
     chat.ban(alice, until=int(time.time() * 1000) + 60_000)
+    assert chat.get_ban(alice)["banned"]
     chat.unban(alice)
+    assert chat.get_ban(alice) == {"banned": False}
     assert "Alice" in json.dumps(list(chat.export_user(alice)))
     assert chat.erase_user(alice)["state"] == "running"
     assert chat.get_erasure(alice)["state"] in ("running", "done")

@@ -53,7 +53,7 @@ export interface ClientConversation {
   readonly last?: ClientMessage;
 }
 
-/** What the backend allows the members. The defaults come first. A direct conversation ignores all but `slow_ms`. */
+/** What the backend allows the members. The defaults come first. A direct conversation has only `slow_ms` and the rules after it. */
 export interface ConversationRules {
   /** Who may send. Everyone may react. */
   readonly send: "member" | "admin";
@@ -69,6 +69,12 @@ export interface ConversationRules {
   readonly join: "invited" | "open";
   /** The least time between two messages of a user with the role `member`, in milliseconds. 0 by default. */
   readonly slow_ms: number;
+  /** Whether members may edit, delete for all, and set the timer. They may by default. */
+  readonly edit?: boolean;
+  readonly delete?: boolean;
+  readonly timer?: boolean;
+  /** The conversation's retention in days. 0, the default, is the cluster's. */
+  readonly keep_days?: number;
 }
 
 export interface Timer {

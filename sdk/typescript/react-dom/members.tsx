@@ -41,7 +41,7 @@ export function Members({ conv, onLeave }: MembersProps): ReactElement {
       ? [t("You are the last member. The group and its messages will be permanently inaccessible.")]
       : [
           t("You will stop receiving its messages."),
-          group?.role === "owner" ? t("Ownership passes permanently to another member.") : "",
+          group?.role === "owner" ? t("You give up the ownership permanently.") : "",
           isOpen ? t("You can join again with its link.") : t("Others can add you again."),
         ];
   // Without the query, which can name this user.

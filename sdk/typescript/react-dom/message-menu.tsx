@@ -77,9 +77,9 @@ function memberItems({ chat }: ChatModels, ui: Ui, { host, message, opener }: Me
     openThread && (hasThread || mayWrite) && { label: hasThread ? t("View thread") : t("Reply in thread"), choose: () => openThread(root) },
     copying,
     may(chat, place, "pin") && { label: isPinned ? t("Unpin") : t("Pin"), choose: () => queue(chat.pin(place, cseq, !isPinned, QUEUED)) },
-    mine && mayWrite && isReadable(message.body) && { label: t("Edit"), choose: compose(() => draft.edit(message)) },
+    mine && may(chat, place, "edit") && isReadable(message.body) && { label: t("Edit"), choose: compose(() => draft.edit(message)) },
     !mine && !message.system && chat.features.includes("reports") && { label: t("Report"), choose: () => show(<Menu label={t("Report this message as")} opener={opener} items={reasons} />) },
-    (mine || may(chat, place, "deleteOthers")) && deletion(t("Delete for everybody"), t("Delete this message?"), t("It disappears for everybody in this chat."), "delete"),
+    may(chat, place, mine ? "delete" : "deleteOthers") && deletion(t("Delete for everybody"), t("Delete this message?"), t("It disappears for everybody in this chat."), "delete"),
     deletion(t("Delete for me"), t("Delete this message for you?"), t("It disappears from all your devices. Others still have it."), "hide"),
   ];
 }

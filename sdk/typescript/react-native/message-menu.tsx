@@ -57,7 +57,7 @@ export function messageMenu(models: ChatModels, ui: Ui, { conv, message, thread,
   const canWrite = canReact && sendRestrictionOf(chat, conv) === undefined;
   const deletions = [
     { label: strings.deleteForMe, isDestructive: true, run: () => chat.hide(conv, cseq, QUEUED) },
-    !deleted && (isMine || may(chat, conv, "deleteOthers")) && { label: strings.deleteForAll, isDestructive: true, run: () => chat.delete(conv, cseq, QUEUED) },
+    !deleted && may(chat, conv, isMine ? "delete" : "deleteOthers") && { label: strings.deleteForAll, isDestructive: true, run: () => chat.delete(conv, cseq, QUEUED) },
   ];
   const react = (key: string): void => {
     ui.showOverlay(undefined);
@@ -67,7 +67,7 @@ export function messageMenu(models: ChatModels, ui: Ui, { conv, message, thread,
     canWrite && onReply && { label: strings.reply, run: () => onReply(message) },
     onOpenThread && { label: strings.openThread, run: () => onOpenThread(message.re ?? cseq) },
     copy,
-    canWrite && isMine && isReadable(body) && onEdit && { label: strings.edit, run: () => onEdit(message) },
+    canWrite && may(chat, conv, "edit") && isMine && isReadable(body) && onEdit && { label: strings.edit, run: () => onEdit(message) },
     !deleted && !isMine && chat.features.includes("reports") && { label: strings.report, run: () => ui.showOverlay(<Report conv={conv} cseq={cseq} />) },
     { label: strings.delete, isDestructive: true, run: () => showSheet({ title, actions: deletions }) },
   ];

@@ -326,6 +326,10 @@ export class ServerClient {
     await this.#call("PUT", ["users", user, "ban"], request, options);
   }
 
+  getBan(user: string, options?: CallOptions): Promise<{ banned: boolean; until?: number }> {
+    return this.#get(["users", user, "ban"], undefined, options);
+  }
+
   async unban(user: string, options?: CallOptions): Promise<void> {
     await this.#call("DELETE", ["users", user, "ban"], undefined, options);
   }

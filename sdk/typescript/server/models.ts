@@ -6,7 +6,7 @@ export type MemberOp = "add" | "remove" | "leave" | "role";
 export type ReportReason = "spam" | "abuse" | "other";
 export type ReportState = "open" | "resolved";
 
-/** What clients may do. The first value of each is its default. Only `slow_ms` applies to a direct conversation. */
+/** What clients may do. The first value of each is its default. A direct conversation has only the last five. */
 export interface Rules {
   send: "member" | "admin";
   add: "admin" | "member" | "nobody";
@@ -17,6 +17,11 @@ export interface Rules {
   join: "invited" | "open";
   /** The least time between two messages of a `member`, up to an hour. */
   slow_ms: number;
+  edit: boolean;
+  delete: boolean;
+  timer: boolean;
+  /** The conversation's retention: 40 to 36,500 days, or 0 for the cluster's. */
+  keep_days: number;
 }
 
 /** `false` suppresses a message's notification. Overrides reach devices that asked for text: 128 characters of `title`, 1,024 bytes of the others. */
@@ -379,7 +384,7 @@ export interface HookConversation {
 
 type HookCall<Type extends string, Fields = unknown> = { type: Type; conv: string; conversation: HookConversation; from: string } & Fields;
 
-/** A command that awaits the before-send hook. The types after `add` arrive only if `beforeSend.types` lists them. */
+/** A command that awaits the before-send hook. */
 export type HookRequest =
   | HookCall<"send" | "edit", { kind: Kind; users?: string[]; mid: string; cseq?: number; re?: number; files?: string[]; body: unknown }>
   | { type: "mk" | "add"; conv?: string; conversation?: HookConversation; from: string; mid: string; name?: string; users: string[] }

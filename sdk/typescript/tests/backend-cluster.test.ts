@@ -80,7 +80,9 @@ async function useUsers(chat: ServerClient, alice: string): Promise<void> {
   assert.ok((await chat.createToken(alice)).exp > Date.now());
   assert.ok((await chat.revokeTokens(alice)).valid_from > 0);
   await chat.ban(alice);
+  assert.equal((await chat.getBan(alice)).banned, true);
   await chat.unban(alice);
+  assert.deepEqual(await chat.getBan(alice), { banned: false });
   assert.match(JSON.stringify(await all(chat.exportUser(alice))), /"Alice"/);
   assert.equal((await chat.eraseUser(alice)).state, "running");
   assert.notEqual((await chat.getErasure(alice)).state, "none");
@@ -155,7 +157,7 @@ async function useKeysAndRules(chat: ServerClient, alice: string, bob: string): 
 
   const { conv: room } = await chat.createGroup({ name: "News", users: [], owner: alice, rules: { send: "admin" } });
   await chat.updateConversation(room, { rules: { join: "open" } });
-  const rules: Rules = { send: "admin", add: "admin", leave: true, members: "member", history: "join", join: "open", slow_ms: 0 };
+  const rules: Rules = { send: "admin", add: "admin", leave: true, members: "member", history: "join", join: "open", slow_ms: 0, edit: true, delete: true, timer: true, keep_days: 0 };
   assert.deepEqual((await chat.getConversation(room)).rules, rules);
 }
 

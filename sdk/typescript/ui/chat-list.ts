@@ -74,7 +74,7 @@ export class ChatList extends Model<ListState> {
     const before = this.state;
     this.changed();
     // The view has measured rows that are out of date, and asks again.
-    if (this.state !== before) return;
+    if (this.state.chats.length !== before.chats.length || this.state.archived.length !== before.archived.length) return;
     if (this.#hasHiddenRows) {
       this.#limit += STEP;
       this.changed();

@@ -2,22 +2,37 @@
 import type { ChatClient, Member } from "../client/types.ts";
 import { phrase } from "./translate.ts";
 
-export type Action = "pin" | "setTimer" | "deleteOthers" | "addMembers" | "rename" | "listMembers" | "leave";
+export type Action = "edit" | "delete" | "deleteOthers" | "pin" | "setTimer" | "addMembers" | "rename" | "listMembers" | "leave";
 
-/** In a group, admins and the owner may take every action that no rule forbids. Both users of a direct conversation may take these. */
-const DIRECT: readonly Action[] = ["pin", "setTimer"];
 const FEATURES: Partial<Record<Action, string>> = { pin: "pins", rename: "rename" };
 
-/** What depends on the role is false while that is unknown. */
+/** Follows the protocol's table of who may do what. What depends on the role is false while that is unknown. */
 export function may(chat: ChatClient, place: string, action: Action): boolean {
   const feature = FEATURES[action];
   if (feature !== undefined && !chat.features.includes(feature)) return false;
-  const { kind, rules } = chat.conversation(place) ?? {};
-  if (kind === "direct") return DIRECT.includes(action);
-  if (action === "leave") return rules?.leave !== false;
-  if (action === "listMembers" && rules?.members !== "admin") return true;
-  if (action === "addMembers" && rules && rules.add !== "admin") return rules.add === "member";
-  return isAdmin(chat, place);
+  const { kind, rules, frozen, silenced } = chat.conversation(place) ?? {};
+  const [isGroup, isHigh, mayWrite] = [kind !== "direct", isAdmin(chat, place), !frozen && !silenced];
+  const mayDelete = !frozen && rules?.delete !== false;
+  switch (action) {
+    case "edit":
+      return !sendRestrictionOf(chat, place) && rules?.edit !== false;
+    case "delete":
+      return mayDelete;
+    case "deleteOthers":
+      return mayDelete && isHigh;
+    case "pin":
+      return mayWrite && (isHigh || !isGroup);
+    case "setTimer":
+      return mayWrite && (isHigh || !isGroup) && rules?.timer !== false;
+    case "rename":
+      return mayWrite && isHigh;
+    case "addMembers":
+      return mayWrite && isGroup && (rules?.add === "member" || (isHigh && rules?.add !== "nobody"));
+    case "listMembers":
+      return isGroup && (isHigh || rules?.members !== "admin");
+    case "leave":
+      return isGroup && rules?.leave !== false;
+  }
 }
 
 function isAdmin(chat: ChatClient, place: string): boolean {
@@ -47,5 +62,5 @@ export function slowModeOf(chat: ChatClient, place: string): number {
 /** Whether the user may remove this member. */
 export function outranks(chat: ChatClient, conv: string, { role }: Member): boolean {
   const own = chat.role(conv);
-  return own === "owner" ? role !== "owner" : own === "admin" && role === "member";
+  return !chat.conversation(conv)?.frozen && (own === "owner" ? role !== "owner" : own === "admin" && role === "member");
 }

@@ -258,7 +258,7 @@ pub(crate) struct EventData {
     ttl_ms: Option<u64>,
 }
 
-/// What clients may do in a conversation. A direct conversation has only `slow_ms`. In a request, absent rules are kept.
+/// What clients may do in a conversation. A direct conversation has only `slow_ms`, `edit`, `delete`, `timer` and `keep_days`. In a request, absent rules are kept.
 #[derive(Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Rules {
@@ -281,6 +281,15 @@ pub(crate) struct Rules {
     /// The least time between two messages of an ordinary member.
     #[schema(maximum = 3600000)]
     slow_ms: Option<u32>,
+    /// Whether clients may edit messages. Default: true.
+    edit: Option<bool>,
+    /// Whether clients may delete messages for all members. Default: true.
+    delete: Option<bool>,
+    /// Whether clients may set the timer. Default: true.
+    timer: Option<bool>,
+    /// The conversation's retention: 40 to 36,500 days, or 0 for the cluster's. Default: 0.
+    #[schema(maximum = 36500)]
+    keep_days: Option<u16>,
 }
 
 /// `false` for no push notification, or what devices that show text get in it.

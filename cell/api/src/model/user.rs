@@ -43,6 +43,15 @@ pub struct Blocks {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct BanState {
+    pub banned: bool,
+    /// Absent for a ban without an end.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<u64>)]
+    pub until: Option<Timestamp>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Unread {
     pub unread: u64,
 }

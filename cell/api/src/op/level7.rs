@@ -97,7 +97,12 @@ impl Serialize for AtLevel<'_> {
 
 /// A change that does not survive the old form waits for the upgrade.
 pub(super) fn level(request: &Request) -> Level {
-    let is_lost = matches!(request, Request::Change(_)) && old(request).map(current).as_ref() != Some(request);
+    let is_lost = match request {
+        Request::Change(change) => {
+            change.action.sets_later_rule() || old(request).map(current).as_ref() != Some(request)
+        }
+        request => matches!(request, Request::User(_, super::UserOp::BanState)),
+    };
     if is_lost { Level::ACTORS } else { Level::OLDEST }
 }
 

@@ -59,6 +59,8 @@ pub enum UserOp {
         cursor: Option<String>,
         limit: u32,
     },
+    /// `BanState`.
+    BanState,
 }
 
 /// Requests from other cells to an account's home cell. The comment on each variant describes its JSON response, unless

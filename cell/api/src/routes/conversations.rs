@@ -23,6 +23,7 @@ use crate::op::{ConversationOp, Request};
 const SILENCED_MAX: usize = 256;
 
 #[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
 struct OpenDirect {
     #[schema(value_type = Vec<schema::UserId>, min_items = 2, max_items = 2)]
     users: Vec<UserId>,
@@ -50,6 +51,7 @@ pub(super) fn open_direct(input: &Input<'_>) -> Parsed {
 }
 
 #[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
 struct CreateGroup {
     #[schema(value_type = schema::GroupName)]
     name: String,
@@ -98,6 +100,7 @@ pub(super) fn get_conversation(input: &Input<'_>) -> Parsed {
 }
 
 #[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
 struct UpdateGroup {
     #[schema(value_type = Option<schema::GroupName>)]
     name: Option<String>,
@@ -230,6 +233,9 @@ pub(super) fn set_restrictions(input: &Input<'_>) -> Parsed {
 fn attributes(tags: Option<Vec<Tag>>, rules: Option<Object<RulesChange>>) -> Result<Attributes, Failure> {
     let rules = rules.map_or_else(RulesChange::default, |Object(rules)| rules);
     input::within("rules.slow_ms", rules.slow_ms.unwrap_or(0), 0..=SLOW_MS_MAX)?;
+    if let Some(days @ 1..) = rules.keep_days {
+        input::within("rules.keep_days", days, cell_types::rules::KEEP_DAYS)?;
+    }
     Ok(Attributes { tags: distinct_tags(tags)?, rules })
 }
 

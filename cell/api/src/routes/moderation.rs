@@ -72,7 +72,8 @@ struct Silence {
     responses((status = 200, body = schema::Empty)))]
 pub(super) fn silence_user(input: &Input<'_>) -> Parsed {
     let Silence { until } = input.json()?;
-    silence(input, until.unwrap_or(Timestamp::MAX))
+    // Zero would lift the silence. The leader refuses any other past time.
+    silence(input, until.unwrap_or(Timestamp::MAX).max(Timestamp::from_millis(1)))
 }
 
 /// Lift one user's silence

@@ -186,6 +186,12 @@ pub(super) fn ban_user(input: &Input<'_>) -> Parsed {
     on_user(input, UserOp::Ban { until })
 }
 
+/// Get a user's ban
+#[utoipa::path(get, path = "/v1/users/{user}/ban", responses((status = 200, body = model::BanState)))]
+pub(super) fn get_ban(input: &Input<'_>) -> Parsed {
+    on_user(input, UserOp::BanState)
+}
+
 /// Lift a ban
 #[utoipa::path(delete, path = "/v1/users/{user}/ban", responses((status = 200, body = schema::Empty)))]
 pub(super) fn unban_user(input: &Input<'_>) -> Parsed {

@@ -171,7 +171,7 @@ impl Visit<'_> {
         }
         for extent in extents {
             let is_thawed = |block: &u64| *block >= floor && extent.mark(*block).is_some_and(|mark| mark.is_hot);
-            let (thawed, is_stale) = ((extent.first..extent.end()).filter(is_thawed).count(), self.is_stale(&extent));
+            let (thawed, is_stale) = ((extent.first..extent.end()).filter(is_thawed).count(), self.is_stale(&extent)?);
             if thawed == 0 && !is_stale {
                 continue;
             }
@@ -232,12 +232,12 @@ impl Visit<'_> {
     }
 
     /// Whether the extent has text that was removed as a whole, or lies in a segment that is mostly garbage.
-    fn is_stale(&self, extent: &Extent) -> bool {
+    fn is_stale(&self, extent: &Extent) -> Result<bool, Error> {
         let floor = self.conversation.floor_block();
-        let retained_from = self.rules.now.minus(self.tables.retention(self.id));
-        (extent.has_bodies && self.conversation.is_deleted)
+        let retained_from = self.rules.now.minus(self.tables.retention(self.id)?);
+        Ok((extent.has_bodies && self.conversation.is_deleted)
             || (extent.first < floor && extent.blocks[0].ts < retained_from.minus(TRIMMED_FOR))
-            || self.rules.repack.contains(&extent.place.segment)
+            || self.rules.repack.contains(&extent.place.segment))
     }
 
     /// The blocks that the sweep must see next, if it has work here. It indexes old messages, and removes their `mid`s.

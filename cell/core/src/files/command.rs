@@ -2,6 +2,7 @@
 
 use cell_store::Error;
 use cell_types::file::UNATTACHED_FILES_MAX;
+use cell_types::policy::Deed;
 use cell_types::{ConversationId, FileId, FileInfo, Level, UserId, UserKey};
 
 use crate::files::actions::{CompleteFile, ReleaseFile, ReserveFile};
@@ -30,7 +31,8 @@ pub(crate) fn earlier_answer_or_refusal(
             Reply::Rejected(Rejection::MidReuse)
         }));
     }
-    let intent = Intent { sender: uploader, to: &request.to, re: None, author: Author::of(actor, false) };
+    let intent =
+        Intent { sender: uploader, to: &request.to, re: None, author: Author::of(actor, false), deed: Deed::Upload };
     Ok(refuse_reservation(tables, FileKey(id, file), intent, must_exist)?.map(Reply::Rejected))
 }
 

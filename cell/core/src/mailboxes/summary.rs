@@ -81,7 +81,7 @@ impl Labels {
     pub fn frame_len(&self) -> usize {
         let texts = self.key.iter().map(String::as_str).chain(self.tags.iter().map(Tag::as_str));
         texts.map(|text| 6 * text.len() + 3).sum::<usize>()
-            + self.rules.shown().map_or(0, |_| 128)
+            + self.rules.shown().map_or(0, |_| 192)
             + self.data.as_ref().map_or(0, |data| data.as_bytes().len())
     }
 }

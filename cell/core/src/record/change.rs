@@ -236,6 +236,12 @@ impl Action {
         }
     }
 
+    /// Whether it sets a rule that [`cell_types::Level::POLICY`] added.
+    pub fn sets_later_rule(&self) -> bool {
+        matches!(self, Self::Update(Update { attributes, .. }) | Self::OpenDirect(OpenDirect { attributes, .. }) | Self::MakeGroup(MakeGroup { attributes, .. })
+            if attributes.rules.needs_policy_level())
+    }
+
     /// The type under which the before-send hook sees a client's action.
     pub const fn hook_type(&self) -> Option<HookType> {
         Some(match self {

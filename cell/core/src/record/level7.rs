@@ -40,7 +40,9 @@ enum Form<'a> {
 /// The level that a change needs. An action or a field that this module does not know thus waits for the upgrade.
 pub(crate) fn level(change: &Change) -> Level {
     match frozen(change).map(Command::from) {
-        Some(Command::Change(read)) if read.action == change.action => Level::INITIAL,
+        Some(Command::Change(read)) if read.action == change.action && !change.action.sets_later_rule() => {
+            Level::INITIAL
+        }
         _ => Level::ACTORS,
     }
 }

@@ -83,7 +83,7 @@ fn type_of(event: &Event) -> Option<EventType> {
         Event::Updated => EventType::GroupUpdated,
         Event::Deleted { .. } => EventType::GroupDeleted,
         Event::Change => EventType::MemberChanged,
-        Event::Refreshed => return None,
+        Event::Refreshed | Event::Barred(_) => return None,
         Event::Timer { .. } => EventType::TimerChanged,
         Event::Notice(notice) => match **notice {
             Notice::Pin { .. } => EventType::PinChanged,

@@ -54,6 +54,11 @@ pub struct PushItem {
     pub unread_since: Timestamp,
     /// `None` if only the conversation's home has it: in a large group, and after a stream.
     pub message: Option<Message>,
+    /// In a large group: the newest `cseq` as of each recent mailbox entry, ascending, after the last one that is read. If the newest
+    /// message causes no notification, an earlier one that a device does not know may.
+    pub heads: Vec<(Useq, Cseq)>,
+    /// The conversation is muted.
+    pub needs_mention: bool,
 }
 
 /// The count that a user's devices should show while they are away.

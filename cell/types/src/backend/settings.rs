@@ -49,7 +49,7 @@ pub struct BeforeSend {
     pub endpoint: Endpoint,
     pub timeout_ms: u32,
     pub on_failure: OnFailure,
-    /// `None` means [`HookType::DEFAULT`].
+    /// `None` means [`HookType::ALL`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub types: Option<Vec<HookType>>,
 }
@@ -81,7 +81,6 @@ impl HookType {
         Self::Signal,
         Self::Join,
     ];
-    pub const DEFAULT: &[Self] = &[Self::Send, Self::Edit, Self::Mk, Self::Add];
 
     pub const fn name(self) -> &'static str {
         match self {

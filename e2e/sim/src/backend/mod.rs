@@ -15,6 +15,7 @@ use std::time::Duration;
 use cell_api::op::{EventsOp, Request};
 use cell_api::{Outcome, model};
 use cell_server::common::application::{Application, Hook, Subscription};
+use cell_types::backend::HookType;
 use cell_types::backend::{OnFailure, SubscriptionName};
 use cell_types::planted::Planted;
 use cell_types::{ConversationId, Cseq};
@@ -89,7 +90,7 @@ impl Backend {
                 endpoint: Arc::new(hook),
                 timeout: HOOK_TIMEOUT,
                 on_failure: OnFailure::Deny,
-                types: cell_types::backend::HookType::DEFAULT.to_vec(),
+                types: vec![HookType::Send, HookType::Edit, HookType::Mk, HookType::Add],
             }),
             subscriptions: vec![
                 Subscription { name: name(POSTED), endpoint: Some(Arc::new(webhook)), types: None },

@@ -14,7 +14,7 @@ _With = TypedDict("_With", {"with": str}, total=False)
 
 
 class Rules(TypedDict):
-    """What clients may do. The first value of each is its default. Only `slow_ms` applies to a direct conversation."""
+    """What clients may do. The first value of each is its default. A direct conversation has only the last five."""
 
     send: Literal["member", "admin"]
     add: Literal["admin", "member", "nobody"]
@@ -23,6 +23,10 @@ class Rules(TypedDict):
     history: Literal["join", "all"]
     join: Literal["invited", "open"]
     slow_ms: int
+    edit: bool
+    delete: bool
+    timer: bool
+    keep_days: int
 
 
 class RuleChanges(TypedDict, total=False):
@@ -35,6 +39,10 @@ class RuleChanges(TypedDict, total=False):
     history: Literal["join", "all"]
     join: Literal["invited", "open"]
     slow_ms: int
+    edit: bool
+    delete: bool
+    timer: bool
+    keep_days: int
 
 
 class PushOverride(TypedDict, total=False):
@@ -310,6 +318,11 @@ class Ban(TypedDict):
     until: NotRequired[int]
 
 
+class BanState(TypedDict):
+    banned: bool
+    until: NotRequired[int]
+
+
 class BanPage(TypedDict):
     bans: list[Ban]
     next: str | None
@@ -445,7 +458,7 @@ class HookConversation(TypedDict):
 class HookRequest(_From):
     """A command that awaits the before-send hook. Every type except `mk` has `conv` and `conversation`.
 
-    `send` and `edit` have `body`, and `mk` and `add` have `users`. The other types arrive only if `beforeSend.types` lists them:
+    `send` and `edit` have `body`, and `mk` and `add` have `users`.
     `react` has `cseq` and `key`, `rename` has `name`, `upload` has `name` and `size`, and `signal` has `data` and `ts`.
     """
 

@@ -5,12 +5,13 @@ use std::sync::Arc;
 
 use cell_store::Error;
 use cell_types::planted::{Planted, is_planted};
-use cell_types::rules::Adders;
-use cell_types::{ConversationId, Eseq, Level, MemberChange, MemberRole, MessageId, Timestamp, UserId, UserKey};
+use cell_types::policy::Deed;
+use cell_types::{ConversationId, Level, MemberChange, MemberRole, MessageId, Timestamp, UserId, UserKey};
 use sha2::{Digest, Sha256};
 
 use super::former::{bring_back, shed};
 use super::recall::recall_undelivered;
+use super::standing;
 use crate::groups::actions::ChangeMembers;
 use crate::groups::row::group::{ChangeKey, Group, GroupKey, MemberEvent, RequestRecord};
 use crate::groups::row::group_details::{GroupDetails, GroupDetailsKey};
@@ -125,9 +126,9 @@ pub(crate) fn decide(tables: &Tables, actor: &Actor, change: &ChangeMembers) -> 
     };
     if let Some(user) = actor.client().filter(|_| change.change == MemberChange::Leave)
         && tables.visible(user, id)?.is_some()
-        && !tables.rules(id)?.leave
+        && let Some(rejection) = tables.forbids(user, id, Deed::Leave)?
     {
-        return Ok(Decision::Reply(Reply::Rejected(Rejection::Denied("members may not leave this group"))));
+        return Ok(Decision::Reply(Reply::Rejected(rejection)));
     }
     // Checks that the recorded request is this exact part, because a client may use the derived ID of a later part as
     // its `mid`.
@@ -148,7 +149,14 @@ pub(crate) fn decide(tables: &Tables, actor: &Actor, change: &ChangeMembers) -> 
     if change.part > 0 && group.change(request.whole()).is_some_and(|whole| is_in_progress(whole, now)) {
         return Ok(Decision::Accepted);
     }
-    let checked = match check(&group, requester, change, tables.rules(id)?.add, tables.level()) {
+    let deed = match change.change {
+        MemberChange::Add => Deed::Add,
+        MemberChange::Remove => Deed::Remove,
+        MemberChange::Role => Deed::Role,
+        MemberChange::Leave => Deed::Leave,
+    };
+    let denial = actor.client().map_or(Ok(None), |user| tables.forbids(user, id, deed))?;
+    let checked = match check(&group, requester, change, tables.level(), denial) {
         Ok(()) if change.change == MemberChange::Add => check_room(tables, &group, change)?,
         other => other,
     };
@@ -229,28 +237,23 @@ pub(crate) fn check_room(tables: &Tables, group: &Group, add: &ChangeMembers) ->
     })
 }
 
-/// Checks the requester's permissions, for the users of all parts.
+/// Checks the users of all parts against the requester. `denial` is the policy's answer.
 fn check(
     group: &Group,
     Requester { by, is_member }: Requester<'_>,
     change: &ChangeMembers,
-    adders: Adders,
     level: Level,
+    denial: Option<Rejection>,
 ) -> Result<(), Rejection> {
     let actor_role =
         if is_member { group.member(by.key()).ok_or(Rejection::NoSuchConversation)?.role } else { MemberRole::Owner };
     let role_of = |user: &UserId| group.member(user.key()).map(|member| member.role);
     match change.change {
-        MemberChange::Leave => Ok(()),
-        MemberChange::Add => match adders {
-            Adders::Nobody if is_member => Err(Rejection::Denied("only the application can add members to this group")),
-            Adders::Admin if actor_role < MemberRole::Admin => Err(Rejection::RoleForbids),
-            _ => Ok(()),
-        },
+        MemberChange::Leave | MemberChange::Add => denial.map_or(Ok(()), Err),
         // The owner cannot be removed, and admins can remove only ordinary members.
         MemberChange::Remove => {
             let is_above = change.users.iter().any(|user| role_of(user) >= Some(actor_role));
-            if actor_role < MemberRole::Admin || is_above { Err(Rejection::RoleForbids) } else { Ok(()) }
+            denial.or(is_above.then_some(Rejection::RoleForbids)).map_or(Ok(()), Err)
         }
         MemberChange::Role => {
             let is_known = change.users.iter().all(|user| role_of(user).is_some());
@@ -265,10 +268,10 @@ fn check(
                 change.role != Some(MemberRole::Owner)
                     && group.owner().is_some_and(|owner| change.users.contains(owner))
             };
-            match (is_known, actor_role == MemberRole::Owner && gives_a_role && !is_own) {
+            match (is_known, gives_a_role && !is_own) {
                 (false, _) => Err(Rejection::NoSuchMember),
                 (true, false) => Err(Rejection::RoleForbids),
-                (true, true) => Ok(()),
+                (true, true) => denial.map_or(Ok(()), Err),
             }
         }
     }
@@ -287,10 +290,19 @@ pub(crate) fn apply(
         (conversation.eseq.next(), conversation.head)
     };
     let (key, mut has_many_former) = (user.key(), false);
-    if change.change == MemberChange::Add && expect_row(tables.group(id)?, "group")?.member(key).is_none() {
+    let (was_member, was_empty) = {
+        let group = expect_row(tables.group(id)?, "group")?;
+        (group.member(key).is_some(), group.present().next().is_none())
+    };
+    if change.change == MemberChange::Add && !was_member {
         has_many_former = shed(tables, id)?;
         bring_back(tables, id, key)?;
+        standing::lift_bar(tables, id, user)?;
+    } else if change.change == MemberChange::Remove && !was_member {
+        return standing::bar(tables, effects, id, user);
     }
+    // All members may have left since the first part.
+    let inherits = was_empty && is_member && user != by && standing::may_inherit(tables, id, user, MemberRole::Member)?;
     let group = expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?;
     let requester = if is_member { Some(by.clone()) } else { group.owner().cloned() };
     // A second member whose role changes as a result.
@@ -298,8 +310,6 @@ pub(crate) fn apply(
     let role = match change.change {
         MemberChange::Add if is_planted(Planted::FormerMemberStaysOut) && group.known(key).is_some() => return Ok(()),
         MemberChange::Add => {
-            // All members may have left since the first part.
-            let inherits = is_member && user != by && group.present().next().is_none();
             let role = if inherits { MemberRole::Owner } else { MemberRole::Member };
             if !group.add(user, role, (eseq, head)) {
                 return Ok(());
@@ -325,11 +335,13 @@ pub(crate) fn apply(
             }
             group.leave(key, eseq);
             if was_owner {
-                consequence = next_owner(group).map(|successor| (successor, MemberRole::Owner, user.clone()));
+                consequence =
+                    standing::next_owner(tables, id)?.map(|successor| (successor, MemberRole::Owner, user.clone()));
             }
             None
         }
     };
+    let group = expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?;
     if !group.is_large && (is_large(group.present_count()) || has_many_former) {
         group.is_large = true;
         if has_many_former {
@@ -350,14 +362,6 @@ pub(crate) fn apply(
         record(tables, effects, id, MemberEvent { user, change: MemberChange::Role, role: Some(role), by, ts })?;
     }
     Ok(())
-}
-
-/// Chooses the next owner: admins first, then the longest-standing member, then the lowest user ID.
-fn next_owner(group: &Group) -> Option<UserId> {
-    let since =
-        |member: &crate::groups::row::group::GroupMember| member.periods.last().map_or(Eseq::ZERO, |(from, _)| *from);
-    let next = group.present().min_by_key(|member| (std::cmp::Reverse(member.role), since(member), &member.user));
-    next.map(|member| member.user.clone())
 }
 
 /// Assigns the change its event number, and delivers it to the affected members.

@@ -19,7 +19,7 @@ pub(crate) fn refusal(tables: &Tables, user: &UserId, id: ConversationId) -> Res
             Ok(())
         } else if tables.rules(id)?.join == Joining::Invited {
             Err(Rejection::NoSuchConversation)
-        } else if tables.departure(id, &group, user.key())? == Some(MemberChange::Remove) {
+        } else if tables.is_barred(id, &group, user)? {
             Err(Rejection::Denied("you were removed from this group"))
         } else {
             Ok(())

@@ -4,13 +4,14 @@
 
 use cell_store::Error;
 use cell_types::Attributes;
+use cell_types::policy::Deed;
 use cell_types::{ConversationId, ConversationKind, Eseq, Level, Notice};
 
 use crate::groups::row::group::{GroupKey, GroupMember, RequestRecord};
 use crate::groups::row::group_details::{GroupDetails, GroupDetailsKey, GroupUpdate, GroupUpdateKey};
 use crate::mailboxes::stored::MailboxKind;
 use crate::messages::actions::Update;
-use crate::messages::command::announce::{full_backlog, managed_by};
+use crate::messages::command::announce::{full_backlog, permitted};
 use crate::messages::command::labels::{announce_labels, changed, store_attributes, update_direct};
 use crate::messages::command::log::{append_event, deliver_newest};
 use crate::messages::command::publish::note_change;
@@ -55,7 +56,7 @@ pub(crate) fn earlier_answer_or_refusal(
             Reply::Rejected(Rejection::MidReuse)
         }));
     }
-    Ok(managed_by(tables, actor, update.conversation)?.err().map(Reply::Rejected))
+    Ok(permitted(tables, actor, update.conversation, Deed::Rename)?.err().map(Reply::Rejected))
 }
 
 /// What a group remembers of an update with its `mid`. The input of an existing arm never changes.

@@ -40,7 +40,13 @@ impl PastMembership {
         {
             return Ok(None);
         }
-        Ok(Some(Self { floor: member.since.max(conversation.floor.cseq), conversation, joined, left }))
+        // An import keeps its authors as members until it ends, so their period says nothing about what they could read.
+        Ok(Some(Self {
+            floor: member.since.max(conversation.floor.cseq).max(conversation.imported),
+            conversation,
+            joined,
+            left,
+        }))
     }
 
     /// Only the current state of a message is stored. This therefore omits messages that were edited after the period,

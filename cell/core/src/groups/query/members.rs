@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use cell_store::Error;
+use cell_types::policy::Deed;
 use cell_types::{ConversationId, Cseq, Eseq, GroupHistory, MemberRole, UserId};
 
 use crate::groups::row::group::{Group, GroupKey};
@@ -107,9 +108,12 @@ impl State {
     }
 
     /// The other members of a conversation, who receive ephemeral signals such as typing. Empty if there are too many,
-    /// or if the user is not a member.
+    /// or if the user may not send them.
     pub fn signal_recipients(&self, user: &UserId, id: ConversationId) -> Result<Vec<UserId>, Error> {
-        if self.tables.check_owner(id.home()).is_err() || self.tables.visible(user, id)?.is_none() {
+        if self.tables.check_owner(id.home()).is_err()
+            || self.tables.visible(user, id)?.is_none()
+            || self.tables.forbids(user, id, Deed::Typing)?.is_some()
+        {
             return Ok(Vec::new());
         }
         let others: Vec<UserId> = match self.tables.group(id)? {
@@ -140,8 +144,7 @@ impl State {
         id: ConversationId,
     ) -> Result<Result<std::sync::Arc<Group>, Rejection>, Error> {
         let group = self.group(requester, id)?;
-        let is_hidden = group.is_ok() && self.tables.hides_members_from(id, requester)?;
-        Ok(if is_hidden { Err(Rejection::Denied("only admins may list the members of this group")) } else { group })
+        Ok(if group.is_ok() { self.tables.forbids(requester, id, Deed::List)?.map_or(group, Err) } else { group })
     }
 
     fn group(&self, requester: &UserId, id: ConversationId) -> Result<Result<std::sync::Arc<Group>, Rejection>, Error> {

@@ -1,19 +1,19 @@
 //! What the viewers of an open group may read, and who gets a conversation's signals and streamed text.
 
 use cell_store::Error;
-use cell_types::rules::Joining;
-use cell_types::{
-    Body, ConversationId, Cseq, Eseq, FileId, FileInfo, GroupHistory, MemberChange, Timestamp, UserId, UserKey,
-};
+use cell_types::policy::Deed;
+use cell_types::{Body, ConversationId, Cseq, Eseq, FileId, FileInfo, MemberChange, Timestamp, UserId, UserKey};
 
 use crate::files::row::FileKey;
 use crate::groups::command::join::refusal as join_refusal;
 use crate::groups::row::group::ChangeKey;
 use crate::mailboxes::stored::MailboxKind;
 use crate::messages::row::conversation::Conversation;
+use crate::messages::row::event::{Event, EventBlockKey};
 use crate::messages::view::{History, HistoryPage};
 use crate::record::reply::Rejection;
 use crate::state::State;
+use crate::state::blocks::Blocks;
 use crate::state::tables::expect_row;
 
 /// A group as a new viewer finds it.
@@ -53,8 +53,7 @@ impl State {
 
     fn with_room<T>(&self, id: ConversationId, read: impl FnOnce(&Conversation) -> Queried<T>) -> Queried<T> {
         self.tables.with_existing(id, |conversation| {
-            let rules = self.tables.rules(id)?;
-            if rules.join == Joining::Open && rules.history == GroupHistory::All {
+            if self.tables.is_viewable(id)? {
                 read(&conversation)
             } else {
                 Ok(Err(Rejection::Denied("only a group with open joining and open history can be viewed")))
@@ -97,19 +96,26 @@ impl State {
         bytes_max: usize,
     ) -> Queried<RoomChanges> {
         self.with_room(id, |conversation| {
-            let (key, group) =
-                (|eseq| ChangeKey { conversation: id, eseq }, expect_row(self.tables.group(id)?, "group")?);
+            let history = match self.retained_history(id, HistoryPage::Since(since), limit, bytes_max)? {
+                Ok(history) => history,
+                Err(rejection) => return Ok(Err(rejection)),
+            };
+            let (group, mut blocks) = (expect_row(self.tables.group(id)?, "group")?, Blocks::of(&self.tables.events));
+            let (key, first) = (|eseq| ChangeKey { conversation: id, eseq }, since.min(conversation.eseq).next());
             let mut removed = Vec::new();
-            for row in
-                self.tables.member_changes.range(key(since.min(conversation.eseq).next()), key(Eseq::new(u64::MAX)))?
-            {
+            for row in self.tables.member_changes.range(key(first), key(Eseq::new(u64::MAX)))? {
                 let (_, change) = row?;
-                let is_out = change.change == MemberChange::Remove && group.member(change.user.key()).is_none();
-                removed.extend(is_out.then(|| change.user.clone()));
+                removed.extend((change.change == MemberChange::Remove).then(|| change.user.clone()));
             }
-            Ok(self
-                .retained_history(id, HistoryPage::Since(since), limit, bytes_max)?
-                .map(|history| RoomChanges { history, removed }))
+            for eseq in (first.max(conversation.floor.eseq.next()).get()..=history.eseq.get()).map(Eseq::new) {
+                if let Some(Event::Barred(user)) =
+                    blocks.get(EventBlockKey::of(id, eseq))?.and_then(|block| block.get(eseq))
+                {
+                    removed.push(user.clone());
+                }
+            }
+            removed.retain(|user| group.member(user.key()).is_none());
+            Ok(Ok(RoomChanges { history, removed }))
         })
     }
 
@@ -119,7 +125,7 @@ impl State {
             if is_client && self.tables.visible(from, id)?.is_none() {
                 return Ok(Err(Rejection::NoSuchConversation));
             }
-            if is_client && let Some(rejection) = self.tables.restriction(id, &conversation, from)? {
+            if is_client && let Some(rejection) = self.tables.forbids(from, id, Deed::Signal)? {
                 return Ok(Err(rejection));
             }
             // A block stops signals in both directions.
@@ -154,8 +160,7 @@ impl State {
     fn readers(&self, id: ConversationId, conversation: &Conversation, cseq: Cseq) -> Result<Vec<UserKey>, Error> {
         Ok(match self.tables.group(id)? {
             Some(group) => {
-                let readers =
-                    group.present().filter(|member| group.history == GroupHistory::All || member.since < cseq);
+                let readers = group.present().filter(|member| group.hidden_upto(member) < cseq);
                 readers.map(|member| member.key).collect()
             }
             None => conversation.participants.iter().filter(|one| one.since < cseq).map(|one| one.key()).collect(),

@@ -34,9 +34,12 @@ pub(crate) struct Group {
     /// The first event that members got as a head. Zero until `members` ceases to show it.
     #[serde(skip)]
     pub(crate) large_since: Eseq,
+    /// The last event at which the history was open, if it has been closed since.
+    #[serde(skip)]
+    pub(crate) closed_at: Eseq,
 }
 
-postcard_row!(Group, "group", items: members, added: [large_since in 2]);
+postcard_row!(Group, "group", items: members, added: [large_since in 2, closed_at in 3]);
 
 /// A former member for whom the group's row has no more room.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -105,6 +108,7 @@ impl Group {
             changes: Vec::new(),
             present_count: Derived::default(),
             large_since: Eseq::ZERO,
+            closed_at: Eseq::ZERO,
         }
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use cell_store::Error;
 use cell_types::rules::LeastRole;
 use cell_types::sim_limits::Limit;
-use cell_types::{ConversationId, Cseq, Eseq, GroupHistory, MemberChange, Ttl, UserKey};
+use cell_types::{ConversationId, Cseq, Eseq, MemberChange, Ttl, UserKey};
 
 use super::deliver::{Outcome, deliver};
 use super::delivery::{Addressee, Delivery, Origin};
@@ -209,7 +209,8 @@ pub(crate) fn blank_for(
         return Ok(Some(MailboxKind::blank(*conversation)));
     }
     let Some((conversation, cseq)) = event.subject() else { return Ok(None) };
-    if group.history == GroupHistory::All || cseq > member.since {
+    let is_revision = matches!(event, MailboxKind::Amended { amendment, .. } if amendment.is_revision());
+    if cseq > group.hidden_upto(member) || (is_revision && group.has_shown_all_to(member)) {
         return Ok(None);
     }
     // Retention has removed the message, so the event cannot reveal anything.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use cell_store::Error;
 use cell_types::Body;
+use cell_types::policy::Deed;
 use cell_types::{ConversationId, Cseq, MemberRole, UserId};
 
 use super::announce::full_backlog;
@@ -92,15 +93,20 @@ pub(crate) fn decide(tables: &Tables, actor: &Actor, amend: &Amend) -> Result<Re
         return refuse(Rejection::Denied("a system message cannot be edited"));
     }
     let amendment = match check_message(tables, &block, by, amend)? {
-        // A blocked or restricted user may still delete their own message.
-        outcome @ (Ok(Amendment::Deleted) | Err(_)) => return Ok(outcome),
         Ok(amendment) => amendment,
+        reply => return Ok(reply),
     };
-    if tables.is_blocked(id, &conversation, by)? {
+    let deed = match amend.change {
+        AmendKind::Edit { .. } => Deed::Edit,
+        AmendKind::Delete => Deed::Delete,
+        AmendKind::React { .. } => Deed::React,
+    };
+    // A blocked user may still delete their own message.
+    if deed != Deed::Delete && tables.is_blocked(id, &conversation, by)? {
         return refuse(Rejection::Blocked);
     }
     if actor.is_client()
-        && let Some(rejection) = tables.restriction(id, &conversation, by)?
+        && let Some(rejection) = tables.forbids(by, id, deed)?
     {
         return refuse(rejection);
     }

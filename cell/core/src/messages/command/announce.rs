@@ -3,32 +3,31 @@
 use std::sync::Arc;
 
 use cell_store::Error;
-use cell_types::{ConversationId, Cseq, MemberRole, Notice, UserId};
+use cell_types::policy::Deed;
+use cell_types::{ConversationId, Notice, UserId};
 
 use super::log::{append_event, deliver_newest};
 use crate::mailboxes::command::fan_out::adds_to_backlog;
 use crate::mailboxes::stored::MailboxKind;
-use crate::messages::row::conversation::Conversation;
 use crate::messages::row::event::Event;
 use crate::record::actor::Actor;
 use crate::record::effect::Effect;
 use crate::record::reply::Rejection;
+use crate::state::policy::Seen;
 use crate::state::tables::{Tables, expect_row};
 
-/// The conversation and the message after which the actor can see it, if the actor may manage it: the backend, both members of a
-/// direct conversation, and the admins and owner of a group.
-pub(crate) fn managed_by(
+/// The conversation as the actor sees it, if the actor may do that in it.
+pub(crate) fn permitted(
     tables: &Tables,
     actor: &Actor,
     id: ConversationId,
-) -> Result<Result<(Arc<Conversation>, Cseq), Rejection>, Error> {
+    deed: Deed,
+) -> Result<Result<Seen, Rejection>, Error> {
     let Some(user) = actor.client() else {
         return tables.with_existing(id, |known| Ok(Ok((Arc::clone(&known), known.floor.cseq))));
     };
     let Some(visible) = tables.visible(user, id)? else { return Ok(Err(Rejection::NoSuchConversation)) };
-    let group = tables.group(id)?;
-    let role = group.as_ref().and_then(|group| group.member(user.key())).map(|member| member.role);
-    Ok(if role.is_some_and(|role| role < MemberRole::Admin) { Err(Rejection::RoleForbids) } else { Ok(visible) })
+    Ok(tables.forbids(user, id, deed)?.map_or(Ok(visible), Err))
 }
 
 impl Tables {

@@ -1,7 +1,8 @@
 //! Changes what the backend attaches to a conversation: its data, tags and rules.
 
 use cell_store::Error;
-use cell_types::{Attributes, ConversationId, ConversationKind, Level, RulesChange, Tag, UserKey};
+use cell_types::GroupHistory;
+use cell_types::{Attributes, ConversationId, ConversationKind, Level, Tag, UserKey};
 
 use super::announce::full_backlog;
 use super::log::{append_event, deliver_newest};
@@ -73,7 +74,7 @@ fn store_direct(tables: &mut Tables, id: ConversationId, labels: Labels) -> Resu
 
 pub(crate) fn changed(id: ConversationId, labels: Labels, Attributes { tags, rules }: &Attributes) -> Labels {
     let rules = match id.kind() {
-        ConversationKind::Direct => RulesChange { slow_ms: rules.slow_ms, ..RulesChange::default() },
+        ConversationKind::Direct => rules.for_direct(),
         ConversationKind::Group => *rules,
     };
     Labels { tags: tags.clone().unwrap_or(labels.tags), rules: labels.rules.changed(rules), ..labels }
@@ -84,7 +85,14 @@ pub(crate) fn store_attributes(tables: &mut Tables, id: ConversationId, labels: 
     let mut rules = labels.rules;
     let history = std::mem::take(&mut rules.history);
     if id.kind() == ConversationKind::Group {
-        expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?.history = history;
+        let (level, eseq) = (tables.level(), expect_row(tables.conversations.get(&id)?, "conversation")?.eseq);
+        let group = expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?;
+        if std::mem::replace(&mut group.history, history) != history
+            && history == GroupHistory::Join
+            && level >= Level::POLICY
+        {
+            group.closed_at = eseq;
+        }
     }
     expect_row(tables.conversations.get_mut(&id)?, "conversation")?.uses.rules = rules.shown().is_some();
     tables.group_details.get_mut_or(&GroupDetailsKey(id), GroupDetails::default)?.rules = rules;

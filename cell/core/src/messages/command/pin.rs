@@ -1,9 +1,10 @@
 //! Pinning and unpinning a message.
 
 use cell_store::Error;
+use cell_types::policy::Deed;
 use cell_types::{Notice, UserId};
 
-use super::announce::{announce, full_backlog, managed_by, write_rejection};
+use super::announce::{announce, full_backlog, permitted, write_rejection};
 use crate::messages::actions::Pin;
 use crate::messages::row::conversation::Pinned;
 use crate::messages::row::message::MessageBlockKey;
@@ -18,7 +19,7 @@ const PINS_MAX: usize = 50;
 /// The backend pins in the owner's name.
 pub(crate) fn pin(tables: &mut Tables, effects: &mut Vec<Effect>, actor: &Actor, pin: &Pin) -> Result<Reply, Error> {
     let Pin { conversation: id, cseq, on, .. } = *pin;
-    let (conversation, floor) = match managed_by(tables, actor, id)? {
+    let (conversation, floor) = match permitted(tables, actor, id, Deed::Pin)? {
         Ok(visible) => visible,
         Err(rejection) => return Ok(Reply::Rejected(rejection)),
     };

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use cell_store::{Entity, Error};
-use cell_types::Eseq;
-use cell_types::{ConversationId, Level, Timestamp, UserId};
+use cell_types::{ConversationId, Cseq, Eseq, Level, Timestamp, UserId};
 
 use super::announce::full_backlog;
 use super::log::{append_event, deliver_newest};
@@ -12,6 +11,7 @@ use crate::files::row::FileKey;
 use crate::mailboxes::stored::MailboxKind;
 use crate::messages::actions::{Report, Resolve};
 use crate::messages::row::catalog::{Catalog, CatalogKey};
+use crate::messages::row::conversation::Conversation;
 use crate::messages::row::event::{Event, EventBlockKey};
 use crate::messages::row::message::MessageBlockKey;
 use crate::messages::row::report::{ReportKey, StoredReport};
@@ -34,12 +34,10 @@ pub(crate) fn report(
     report: &Report,
 ) -> Result<Reply, Error> {
     let Report { conversation: id, cseq, reason, ref comment, .. } = *report;
-    let Some((conversation, floor)) = tables.visible(by, id)? else {
-        return Ok(Reply::Rejected(Rejection::NoSuchConversation));
+    let conversation = match reportable(tables, by, id, cseq)? {
+        Ok(conversation) => conversation,
+        Err(rejection) => return Ok(Reply::Rejected(rejection)),
     };
-    if cseq <= floor || cseq > conversation.head {
-        return Ok(Reply::Rejected(Rejection::NoSuchMessage));
-    }
     let is_stored = tables.level() >= Level::APPS;
     let message = if is_stored { tables.retained_message(id, &conversation, cseq)? } else { None };
     let message = message.map(|message| Arc::unwrap_or_clone(message).shown(tables.position.log_time));
@@ -66,6 +64,7 @@ pub(crate) fn report(
     if let Some(rejection) = full_backlog(tables, id)? {
         return Ok(Reply::Rejected(rejection));
     }
+    tables.note_if_outsider(id, by)?;
     let index = expect_row(tables.conversations.get_mut(&id)?, "conversation")?.index_or_insert(by);
     let key = ReportKey(id, append_event(tables, id, event(index))?);
     if let Some(message) = message {
@@ -81,6 +80,35 @@ pub(crate) fn report(
         deliver_newest(tables, effects, id, MailboxKind::blank(id))?;
     }
     Ok(Reply::Done)
+}
+
+/// The conversation, if the user can see the message, or could as a member.
+fn reportable(
+    tables: &Tables,
+    by: &UserId,
+    id: ConversationId,
+    cseq: Cseq,
+) -> Result<Result<Arc<Conversation>, Rejection>, Error> {
+    let seen = if tables.level() < Level::POLICY { tables.visible(by, id)? } else { tables.readable(by, id)? };
+    tables.with_existing(id, |conversation| {
+        let is_seen = match (seen, tables.group(id)?.filter(|_| tables.level() >= Level::POLICY)) {
+            (Some((_, floor)), _) => floor < cseq && cseq <= conversation.head,
+            (None, None) => return Ok(Err(Rejection::NoSuchConversation)),
+            (None, Some(group)) => {
+                let Some(former) = tables.known_member(id, &group, by.key())? else {
+                    return Ok(Err(Rejection::NoSuchConversation));
+                };
+                let left = former.previous_event(Eseq::new(u64::MAX));
+                cseq > group.hidden_upto(&former)
+                    && tables.retained_message(id, &conversation, cseq)?.is_some_and(|message| message.eseq <= left)
+            }
+        };
+        // A reporter becomes a participant. The room for those is reserved for members.
+        if tables.visible(by, id)?.is_none() && conversation.index_of(by).is_none() && conversation.is_crowded() {
+            return Ok(Err(Rejection::LimitReached("different users per group")));
+        }
+        Ok(if is_seen { Ok(conversation) } else { Err(Rejection::NoSuchMessage) })
+    })
 }
 
 fn store(tables: &mut Tables, key: ReportKey, mut report: StoredReport) -> Result<(), Error> {
@@ -106,10 +134,13 @@ fn list(tables: &mut Tables, ReportKey(id, eseq): ReportKey, catalog: Option<Cat
     })
 }
 
-/// A repeat may replace the note, and keeps the time.
+/// A repeat keeps the time. Another note means another moderator.
 pub(crate) fn resolve(tables: &mut Tables, resolve: &Resolve) -> Result<Reply, Error> {
-    let (key, now) = (ReportKey(resolve.conversation, resolve.report), tables.position.log_time);
+    let (key, now, level) = (ReportKey(resolve.conversation, resolve.report), tables.position.log_time, tables.level());
     let Some(report) = tables.reports.get_mut(&key)? else { return Ok(Reply::Rejected(Rejection::NoSuchReport)) };
+    if level >= Level::POLICY && report.resolved_at.is_some() && resolve.note.is_some() && resolve.note != report.note {
+        return Ok(Reply::Rejected(Rejection::Conflict("the report is already resolved, with another note")));
+    }
     report.resolved_at.get_or_insert(now);
     report.note = resolve.note.clone().or(report.note.take());
     let expiry = report.expiry();

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use cell_store::Error;
 use cell_types::planted::{Planted, is_planted};
+use cell_types::policy::Deed;
 use cell_types::{Body, ConversationId, ConversationKind, Cseq, Eseq, MessageId, Timestamp, UserId};
 use sha2::{Digest, Sha256};
 
@@ -21,7 +22,6 @@ use crate::messages::extras::MessageFlags;
 use crate::messages::row::conversation::Conversation;
 use crate::messages::row::event::Event;
 use crate::messages::row::message::{BodyHash, ERASED, MessageBlockKey, NewMessage};
-use crate::messages::row::outsider::{Outsider, OutsiderKey};
 use crate::messages::row::restrictions::{Conduct, ConductKey};
 use crate::record::actor::Actor;
 use crate::record::effect::Effect;
@@ -69,6 +69,7 @@ pub(crate) struct Intent<'a> {
     pub(crate) to: &'a Recipient,
     pub(crate) re: Option<Cseq>,
     pub(crate) author: Author,
+    pub(crate) deed: Deed,
 }
 
 /// Whether the backend's message may start its conversation: a direct one, but not with a system message.
@@ -103,14 +104,8 @@ pub(crate) fn send(
     }
     let stored = store(tables, id, request, (replacement.unwrap_or(&send.body), extras), hash)?;
     tables.attach(id, stored.message.cseq, files)?;
-    if author == Author::System
-        && tables.level() >= cell_types::Level::ACCOUNT_RECORDS
-        && tables.visible(sender, id)?.is_none()
-    {
-        let key = OutsiderKey { conversation: id, member: sender.key() };
-        if tables.outsiders.get(&key)?.is_none() {
-            tables.outsiders.get_mut_or(&key, || Outsider)?;
-        }
+    if author == Author::System && tables.level() >= cell_types::Level::ACCOUNT_RECORDS {
+        tables.note_if_outsider(id, sender)?;
     }
     let reply = Reply::Sent { conversation: id, cseq: stored.message.cseq, ts: stored.message.ts, again: false };
     fan_out(tables, effects, id, stored)?;
@@ -155,7 +150,7 @@ fn refuse_or_repeat(
             Reply::Rejected(Rejection::MidReuse)
         }));
     }
-    let intent = Intent { sender, to: &send.to, re: send.re, author };
+    let intent = Intent { sender, to: &send.to, re: send.re, author, deed: Deed::Send };
     if let Some(rejection) = refusal(tables, id, intent, conversation.as_deref(), index)? {
         return Ok(Some(Reply::Rejected(rejection)));
     }
@@ -188,7 +183,7 @@ fn refuse_or_repeat(
 pub(crate) fn refusal(
     tables: &Tables,
     id: ConversationId,
-    Intent { sender, to, re, author }: Intent<'_>,
+    Intent { sender, to, re, author, deed }: Intent<'_>,
     conversation: Option<&Conversation>,
     index: Option<usize>,
 ) -> Result<Option<Rejection>, Error> {
@@ -211,10 +206,7 @@ pub(crate) fn refusal(
         return Ok(Some(Rejection::NoSuchMessage));
     }
     match author {
-        Author::Client if conversation.uses.rules && !tables.rules(id)?.send.admits(tables.role_of(id, sender)?) => {
-            Ok(Some(Rejection::Denied("only admins may send in this conversation")))
-        }
-        Author::Client => tables.restriction(id, conversation, sender),
+        Author::Client => tables.forbids(sender, id, deed),
         Author::System
             if index.is_none()
                 && conversation.participants.len() >= PARTICIPANTS_MAX

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use cell_store::Error;
 use cell_types::UserId;
+use cell_types::policy::Deed;
 
-use super::announce::{managed_by, write_rejection};
+use super::announce::{permitted, write_rejection};
 use super::log::push_event;
 use crate::mailboxes::command::fan_out::{NewEvent, deliver_to_all};
 use crate::mailboxes::stored::{MailboxEntry, MailboxKind};
@@ -25,7 +26,7 @@ pub(crate) fn set_timer(
     set: &SetTimer,
 ) -> Result<Reply, Error> {
     let id = set.conversation;
-    let ttl = match managed_by(tables, &Actor::User(by.clone()), id)? {
+    let ttl = match permitted(tables, &Actor::User(by.clone()), id, Deed::Timer)? {
         Ok((conversation, _)) => conversation.ttl,
         Err(rejection) => return Ok(Reply::Rejected(rejection)),
     };

@@ -101,7 +101,9 @@ impl<'a> Events<'a> {
             }
             Event::Timer { ttl, by, ts } => MailboxKind::Timer { conversation: id, ttl, by: self.participant(by)?, ts },
             Event::Notice(notice) => MailboxKind::Notice(*notice),
-            Event::Reported { .. } | Event::Updated | Event::Refreshed | Event::Relabelled => MailboxKind::blank(id),
+            Event::Reported { .. } | Event::Updated | Event::Refreshed | Event::Relabelled | Event::Barred(_) => {
+                MailboxKind::blank(id)
+            }
             Event::Deleted { by, ts } => MailboxKind::GroupDeleted { conversation: id, by, ts },
         })
     }
@@ -154,7 +156,7 @@ impl<'a> Events<'a> {
                 LoggedEvent::GroupUpdated { name, data }
             }
             Event::Deleted { .. } => LoggedEvent::GroupDeleted,
-            Event::Refreshed => LoggedEvent::Refreshed,
+            Event::Refreshed | Event::Barred(_) => LoggedEvent::Refreshed,
             Event::Relabelled => {
                 LoggedEvent::Relabelled(tables.group(id)?.map(|group| group.name.clone()), tables.home_labels(id)?)
             }

@@ -6,12 +6,11 @@ use std::sync::Arc;
 
 use cell_store::Error;
 use cell_types::planted::{Planted, is_planted};
-use cell_types::{ConversationId, Cseq, Eseq, GroupHistory, Timestamp, UserId};
+use cell_types::{ConversationId, Cseq, Eseq, Timestamp, UserId};
 
 use super::frame_size::{DECODED_BYTES_MAX, frame_bytes};
 use crate::cold::read::MessageBlocks;
 use crate::groups::query::former::PastMembership;
-use crate::groups::row::group::GroupMember;
 use crate::mailboxes::stored::Message;
 use crate::messages::row::conversation::Conversation;
 use crate::messages::row::event::{Event, EventBlockKey};
@@ -61,7 +60,15 @@ impl State {
             history.notices = self.tables.notices(Some(user), (id, &membership.conversation), page, &history)?;
             return Ok(Ok(history));
         };
-        let history = Pager::new(self, (Some(user), id), floor, limit, bytes_max)?.page(&conversation, page)?;
+        let mut pager = Pager::new(self, (Some(user), id), floor, limit, bytes_max)?;
+        if self
+            .tables
+            .group(id)?
+            .is_some_and(|group| group.member(user.key()).is_some_and(|it| group.has_shown_all_to(it)))
+        {
+            pager.revisions_floor = conversation.floor.cseq;
+        }
+        let history = pager.page(&conversation, page)?;
         self.complete(Some(user), (id, &conversation), page, history).map(Ok)
     }
 
@@ -111,30 +118,6 @@ impl State {
     }
 }
 
-impl Tables {
-    /// A member's conversation, and the message after which the member can see it. Earlier messages were removed, or
-    /// precede the member's visible history.
-    pub(crate) fn visible(
-        &self,
-        user: &UserId,
-        id: ConversationId,
-    ) -> Result<Option<(Arc<Conversation>, Cseq)>, Error> {
-        let known = self.conversations.get(&id)?;
-        let Some(conversation) = known.filter(|known| known.exists()) else { return Ok(None) };
-        let Some(group) = self.group(id)? else {
-            let since = conversation.index_of(user).map(|index| conversation.participants[index].since);
-            let floor = since.map(|since| since.max(conversation.floor.cseq));
-            return Ok(floor.map(|floor| (conversation, floor)));
-        };
-        let since = |member: &GroupMember| match group.history {
-            GroupHistory::All => Cseq::ZERO,
-            GroupHistory::Join => member.since,
-        };
-        let floor = |member| since(member).max(conversation.floor.cseq);
-        Ok(group.member(user.key()).map(floor).map(|floor| (conversation, floor)))
-    }
-}
-
 /// How the messages above a reader's floor appear to that reader. Pages of history and searches share it.
 pub(crate) struct Visibility {
     /// The reader's hidden messages.
@@ -169,6 +152,8 @@ struct Pager<'a> {
     id: ConversationId,
     /// Nothing up to here is shown.
     floor: Cseq,
+    /// The same for edits and deletions, which also reach a device that got the message under another history setting.
+    revisions_floor: Cseq,
     visibility: Visibility,
     /// The remaining messages of the block that was read last.
     block: Option<(MessageBlockKey, Messages)>,
@@ -193,6 +178,7 @@ impl<'a> Pager<'a> {
             state,
             id,
             floor,
+            revisions_floor: floor,
             visibility,
             block: None,
             taken: 0,
@@ -279,10 +265,10 @@ impl<'a> Pager<'a> {
         while eseq < last && self.blocks.decoded_bytes <= DECODED_BYTES_MAX {
             let events = expect_row(blocks.get(EventBlockKey::of(self.id, eseq.next()))?, "event")?;
             let changed_now = match expect_row(events.get(eseq.next()), "event")? {
-                Event::Message(cseq)
-                | Event::Revised(cseq, _)
-                | Event::Reacted { cseq, .. }
-                | Event::Annotated(cseq, _) => Some(*cseq),
+                Event::Message(cseq) | Event::Reacted { cseq, .. } | Event::Annotated(cseq, _) => {
+                    Some(*cseq).filter(|cseq| *cseq > self.floor)
+                }
+                Event::Revised(cseq, _) => Some(*cseq).filter(|cseq| *cseq > self.revisions_floor),
                 Event::Created
                 | Event::Change
                 | Event::Timer { .. }
@@ -290,11 +276,11 @@ impl<'a> Pager<'a> {
                 | Event::Reported { .. }
                 | Event::Updated
                 | Event::Refreshed
+                | Event::Barred(_)
                 | Event::Relabelled
                 | Event::Deleted { .. } => None,
             };
             if let Some(cseq) = changed_now
-                && cseq > self.floor
                 && changed.insert(cseq)
             {
                 let Some(message) = self.take(cseq)? else {

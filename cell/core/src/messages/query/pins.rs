@@ -13,7 +13,7 @@ impl State {
         if let Err(rejection) = self.tables.check_owner(id.home()) {
             return Ok(Err(rejection));
         }
-        let Some((conversation, floor)) = self.tables.visible(user, id)? else {
+        let Some((conversation, floor)) = self.tables.readable(user, id)? else {
             return Ok(Err(Rejection::NoSuchConversation));
         };
         let settings = self.tables.member_settings.get(&MemberSettingsKey { conversation: id, member: user.key() })?;

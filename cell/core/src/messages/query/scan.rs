@@ -111,7 +111,7 @@ impl State {
         let tables = &self.tables;
         tables.with_existing(id, |conversation| {
             let floor = match reader {
-                Some(user) => tables.visible(user, id)?.map(|(_, floor)| floor),
+                Some(user) => tables.readable(user, id)?.map(|(_, floor)| floor),
                 None => Some(conversation.floor.cseq),
             };
             let Some(floor) = floor else { return Ok(Err(Rejection::NoSuchConversation)) };

@@ -54,6 +54,8 @@ pub(crate) enum Event {
     Relabelled,
     /// A message was annotated at this time. The result is in the message's row.
     Annotated(Cseq, Timestamp),
+    /// A user who was no member was removed from an open room. Only its viewers' gateways learn of it.
+    Barred(UserId),
 }
 
 /// Consecutive events, starting with the block's first number.

@@ -25,9 +25,12 @@ pub(crate) struct Conduct {
     pub(crate) silenced_until: Timestamp,
     /// The user's last message in slow mode.
     pub(crate) sent_at: Timestamp,
+    /// The user was removed from an open room without being a member.
+    #[serde(skip)]
+    pub(crate) is_barred: bool,
 }
 
-postcard_row!(Conduct, "conduct");
+postcard_row!(Conduct, "conduct", added: [is_barred in 2]);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct ConductKey {

@@ -274,7 +274,13 @@ fn leave(
     if tables.level() >= Level::VIEWS {
         tables.requests.remove(&RequestsKey { conversation: id, member: key });
         tables.mentioned.remove(&MentionedKey { conversation: id, member: key });
-        tables.conduct.remove(&ConductKey { conversation: id, member: key });
+        let (conduct, now) = (ConductKey { conversation: id, member: key }, tables.position.log_time);
+        // A user must not shed a bar or a silence by asking for an erasure.
+        if tables.level() < Level::POLICY
+            || !tables.conduct.get(&conduct)?.is_some_and(|it| it.is_barred || now < it.silenced_until)
+        {
+            tables.conduct.remove(&conduct);
+        }
     }
     let conversation = expect_row(tables.conversations.get_mut(&id)?, "conversation")?;
     let (head, eseq, incarnation) = (conversation.head, conversation.eseq, conversation.lineage.incarnation);

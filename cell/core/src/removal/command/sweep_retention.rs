@@ -17,7 +17,7 @@ pub(crate) fn sweep_retention(
     conversation: &mut Conversation,
     budget: &mut Budget,
 ) -> Result<bool, Error> {
-    let time = tables.position.log_time.minus(tables.retention(id));
+    let time = tables.position.log_time.minus(tables.retention(id)?);
     // Messages that deduplication still refers to must stay, whatever the settings are.
     let forgotten = conversation.participants.iter().map(|participant| participant.forgotten).min();
     let forgotten = forgotten.unwrap_or(conversation.head);

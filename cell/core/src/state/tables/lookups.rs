@@ -1,6 +1,7 @@
 //! Rows and settings that many commands look up.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use cell_store::{Entity, Error};
 use cell_types::{ConversationId, ConversationKind, Level, UserId, UserKey};
@@ -9,6 +10,7 @@ use cell_types::{MemberChange, Timestamp};
 use super::{Tables, expect_row};
 use crate::groups::row::group::{ChangeKey, FormerKey, Group, GroupKey, GroupMember};
 use crate::messages::row::catalog::{Catalog, CatalogKey, Cataloged};
+use crate::messages::row::outsider::{Outsider, OutsiderKey};
 use crate::removal::row::expiry::{Deadline, Expiry};
 use crate::removal::row::sweep_mark::{SweepMark, SweepMarkKey};
 use crate::state::key::ChatEntity;
@@ -88,10 +90,21 @@ impl Tables {
     }
 
     /// How long the conversation keeps its messages.
-    pub(crate) fn retention(&self, id: ConversationId) -> std::time::Duration {
-        std::time::Duration::from_millis(match id.kind() {
-            ConversationKind::Direct => self.cell.settings.direct_keep_millis,
-            ConversationKind::Group => self.cell.settings.group_keep_millis,
+    pub(crate) fn retention(&self, id: ConversationId) -> Result<Duration, Error> {
+        let has_rules = self.conversations.get(&id)?.is_some_and(|conversation| conversation.uses.rules);
+        Ok(match (if has_rules { self.rules(id)?.keep_days } else { 0 }, id.kind()) {
+            (0, ConversationKind::Direct) => Duration::from_millis(self.cell.settings.direct_keep_millis),
+            (0, ConversationKind::Group) => Duration::from_millis(self.cell.settings.group_keep_millis),
+            (days, _) => Duration::from_hours(24 * u64::from(days)),
         })
+    }
+
+    /// Lets an erasure find a conversation that has data of a user who is no member.
+    pub(crate) fn note_if_outsider(&mut self, id: ConversationId, user: &UserId) -> Result<(), Error> {
+        let key = OutsiderKey { conversation: id, member: user.key() };
+        if self.visible(user, id)?.is_none() && self.outsiders.get(&key)?.is_none() {
+            self.outsiders.get_mut_or(&key, || Outsider)?;
+        }
+        Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! What a conversation's rules, restrictions and blocks allow a user's clients.
+//! Looks up a conversation's rules, restrictions and blocks.
 
 use std::sync::Arc;
 
@@ -11,7 +11,6 @@ use crate::groups::row::group_details::GroupDetailsKey;
 use crate::mailboxes::summary::Labels;
 use crate::messages::row::conversation::Conversation;
 use crate::messages::row::restrictions::{ConductKey, RestrictionsKey};
-use crate::record::reply::Rejection;
 
 impl Tables {
     /// The rules of a conversation that has a row.
@@ -85,19 +84,6 @@ impl Tables {
             silenced |= conduct.is_some_and(|conduct| self.position.log_time < conduct.silenced_until);
         }
         Ok((frozen, silenced))
-    }
-
-    /// Why this user's clients may not send, edit, react or signal, if so.
-    pub(crate) fn restriction(
-        &self,
-        id: ConversationId,
-        conversation: &Conversation,
-        user: &UserId,
-    ) -> Result<Option<Rejection>, Error> {
-        Ok(match self.restrictions_of(id, conversation, user)? {
-            (true, _) => Some(Rejection::Denied("the conversation is frozen")),
-            (_, silenced) => silenced.then_some(Rejection::Denied("you are silenced in this conversation")),
-        })
     }
 
     /// The least time between this user's messages, in milliseconds.

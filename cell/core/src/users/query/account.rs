@@ -69,6 +69,11 @@ impl State {
         Ok(self.tables.profiles.get(&ProfileKey(user))?.map(Arc::unwrap_or_clone).unwrap_or_default())
     }
 
+    /// See [`Self::banned_until`].
+    pub fn ban(&self, user: &UserId, now: Timestamp) -> Result<Result<Option<Timestamp>, Rejection>, Error> {
+        self.at_home(user, |key| self.banned_until(key, now))
+    }
+
     /// The end of the ban that is in force at `now`.
     pub(crate) fn banned_until(&self, user: UserKey, now: Timestamp) -> Result<Option<Timestamp>, Error> {
         Ok(self.tables.bans.get(&BanKey(user))?.map(|ban| ban.until).filter(|until| now < *until))

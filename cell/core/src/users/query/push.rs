@@ -5,6 +5,7 @@ mod mentions;
 use cell_store::Error;
 use cell_types::Cseq;
 use cell_types::{ConversationId, ListFilter, Timestamp, Useq, UserId, UserKey};
+use cell_types::{ConversationKind, Notify};
 
 use crate::groups::row::group::GroupViewKey;
 use crate::mailboxes::row::mailbox::MailboxBlockKey;
@@ -16,6 +17,7 @@ use crate::record::reply::Rejection;
 use crate::state::State;
 use crate::state::blocks::Blocks;
 use crate::state::tables::expect_row;
+use crate::users::row::member_settings::SettingsViewKey;
 use crate::users::row::push::PushKey;
 use crate::users::stored::{DeadPush, PushDevice};
 use crate::users::view::{Badges, MutedGroup, PendingPushes, PushItem};
@@ -179,6 +181,8 @@ impl State {
                 cseq,
                 at: entry.at,
                 unread_since,
+                heads: if message.is_none() { self.heads(user, &member)? } else { Vec::new() },
+                needs_mention: false,
                 message,
             }));
         }
@@ -192,11 +196,46 @@ impl State {
         let block = expect_row(self.tables.mailboxes.get(&MailboxBlockKey::of(user, useq))?, "mailbox")?;
         let ended_at = expect_row(block.get(useq), "mailbox")?.at;
         let is_seen = self.tables.members.get(&at)?.is_none_or(|member| member.read >= cseq && acked >= useq);
-        if is_seen || self.is_muted(user, conversation, ended_at)? {
+        let needs_mention = self.is_muted(user, conversation, ended_at)?;
+        let is_silent = self
+            .tables
+            .settings_views
+            .get(&SettingsViewKey { user, conversation })?
+            .is_some_and(|it| it.notify == Notify::None);
+        if is_seen || is_silent || (needs_mention && conversation.kind() == ConversationKind::Direct) {
             return Ok(None);
         }
-        let (with, key) = (self.counterpart(user, conversation)?, self.tables.labels_of(at)?.key);
-        Ok(Some(PushItem { conversation, with, key, useq, cseq, at: ended_at, unread_since: ended_at, message: None }))
+        let (with, key, at, heads) =
+            (self.counterpart(user, conversation)?, self.tables.labels_of(at)?.key, ended_at, Vec::new());
+        Ok(Some(PushItem {
+            conversation,
+            with,
+            key,
+            useq,
+            cseq,
+            at,
+            unread_since: at,
+            message: None,
+            heads,
+            needs_mention,
+        }))
+    }
+
+    /// See [`PushItem::heads`].
+    fn heads(&self, user: UserKey, member: &Member) -> Result<Vec<(Useq, Cseq)>, Error> {
+        let (mut heads, mut blocks) = (vec![(Useq::ZERO, member.read)], Blocks::of(&self.tables.mailboxes));
+        for &useq in &member.recents {
+            match blocks
+                .get(MailboxBlockKey::of(user, useq))?
+                .and_then(|block| block.get(useq))
+                .map(|entry| &entry.kind)
+            {
+                Some(MailboxKind::Head { cseq, .. }) => heads.push((useq, *cseq)),
+                Some(MailboxKind::Message { message, .. }) => heads.push((useq, message.cseq)),
+                _ => {}
+            }
+        }
+        Ok(heads)
     }
 
     /// When the oldest of the recent entries after `after` arrived that is unread. If all recent entries are, more may have come

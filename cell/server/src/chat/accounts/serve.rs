@@ -15,6 +15,7 @@ use cell_types::{ListFilter, Timestamp, UserId};
 use super::Accounts;
 use super::data::render_profile;
 use crate::chat::home::convert::parse_position;
+use crate::chat::home::refusal::in_future;
 use crate::common::render;
 
 impl Accounts {
@@ -45,7 +46,17 @@ impl Accounts {
             UserOp::Revoke { device } => {
                 Ok(Json::of(&model::Revocation { valid_from: self.data.revoke_tokens(user, device).await? }))
             }
-            UserOp::Ban { until } => self.ban(&user, until.unwrap_or(Timestamp::MAX)).await,
+            UserOp::Ban { until } => {
+                self.ban(&user, in_future(until.unwrap_or(Timestamp::MAX), self.home.leader.replica.time())?).await
+            }
+            UserOp::BanState => {
+                let now = self.home.leader.replica.time();
+                let until = self.home.leader.read_confirmed(|state| state.ban(&user, now)).await?;
+                Ok(Json::of(&model::BanState {
+                    banned: until.is_some(),
+                    until: until.filter(|until| *until < Timestamp::MAX),
+                }))
+            }
             UserOp::Unban => self.ban(&user, Timestamp::default()).await,
             UserOp::Erase => {
                 self.change(&user, AccountChange::RequestErasure).await?;

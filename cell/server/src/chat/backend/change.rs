@@ -9,6 +9,11 @@ use cell_types::{ConversationId, Cseq};
 use crate::chat::home::Home;
 
 pub(super) async fn serve(home: &Home, change: Change) -> Outcome {
+    if let Action::Silence(silence) = &change.action
+        && silence.until != cell_types::Timestamp::default()
+    {
+        crate::chat::home::refusal::in_future(silence.until, home.leader.replica.time())?;
+    }
     let (actor, action) = (change.actor.clone(), change.action.clone());
     Ok(match (home.executor.run(change).await?, action, actor.user()) {
         (Reply::Sent { conversation: conv, cseq, ts, again: dup }, Action::Send(send), _) => {

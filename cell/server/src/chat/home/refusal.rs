@@ -3,6 +3,7 @@
 use cell_core::Rejection;
 use cell_protocol::{ErrorCode, Failure};
 use cell_raft::Unavailable;
+use cell_types::Timestamp;
 
 use crate::durability::cold;
 
@@ -66,6 +67,12 @@ pub(crate) fn revoked() -> Failure {
 
 pub(crate) fn banned() -> Failure {
     Failure::new(ErrorCode::Banned, "this user is banned")
+}
+
+/// Checks the end of a ban or a silence. A time in seconds would restrict nobody, and lift an earlier restriction.
+pub(crate) fn in_future(until: Timestamp, now: Timestamp) -> Result<Timestamp, Failure> {
+    let past = || Failure::new(ErrorCode::BadRequest, "`until` must be in the future, in milliseconds since 1970");
+    if now < until { Ok(until) } else { Err(past()) }
 }
 
 /// The replicated state rejected the command.

@@ -6,10 +6,12 @@ use std::time::Duration;
 
 use cell_api::op::{ConversationOp, Request};
 use cell_core::mailboxes::Message;
+use cell_core::messages::content::mentions;
 use cell_core::users::PushItem;
 use cell_protocol::{ErrorCode, Failure};
 use cell_push::Notification;
 use cell_raft::Replica;
+use cell_types::{Body, Useq};
 use cell_types::{ConversationId, Cseq};
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, timeout};
@@ -22,6 +24,9 @@ const CACHED_FOR: Duration = Duration::from_secs(1);
 
 /// The most cached messages, at up to 64 KiB each.
 const CACHED_MAX: usize = 1_024;
+
+/// The messages that are tried after the newest one has caused no notification.
+const EARLIER_MAX: usize = 15;
 
 const LOOKUP_WITHIN: Duration = Duration::from_secs(1);
 
@@ -63,26 +68,35 @@ impl Messages {
         }
     }
 
-    /// Fetches the message if the mailbox lacks it. False if it turns out to cause no notification.
+    /// Fetches the message if the mailbox lacks it. False if it turns out to cause no notification. The device has been notified up to
+    /// the entry `notified`.
     pub(super) async fn complete(
         &self,
         replica: &Replica,
         news: &mut PushItem,
+        notified: Useq,
         notification: &mut Notification,
     ) -> Result<bool, Unknown> {
-        if news.message.is_none() {
-            news.message = self.get(news.conversation, news.cseq).await?;
-            if news
-                .message
-                .as_ref()
-                .is_none_or(|message| message.body.is_none() || message.sender.as_str() == notification.user)
-            {
-                return Ok(false);
+        if let Some(message) = &news.message {
+            return Ok(message.flags.extras().is_pushed());
+        }
+        let known = news.heads.iter().filter(|(useq, _)| *useq <= notified).map(|(_, cseq)| cseq.get()).max();
+        let earlier = (known.map_or(news.cseq.get(), |known| known + 1)..news.cseq.get()).rev().take(EARLIER_MAX);
+        for cseq in [news.cseq].into_iter().chain(earlier.map(Cseq::new)) {
+            let user = notification.user.as_str();
+            let Some(message) = self.get(news.conversation, cseq).await? else { break };
+            if message.sender.as_str() == user {
+                break;
             }
-            if notification.text.is_some() {
-                super::plan::show_text(notification, news, replica.time());
+            let is_for_user = |body: &Body| !news.needs_mention || mentions(body.as_bytes()).any(|it| it == user);
+            if message.body.as_ref().is_some_and(is_for_user) && message.flags.extras().is_pushed() {
+                (news.cseq, news.message) = (cseq, Some(message));
+                if notification.text.is_some() {
+                    super::plan::show_text(notification, news, replica.time());
+                }
+                return Ok(true);
             }
         }
-        Ok(news.message.as_ref().is_none_or(|message| message.flags.extras().is_pushed()))
+        Ok(false)
     }
 }

@@ -216,6 +216,8 @@ mod tests {
             unread_since: MIDNIGHT,
             message: Some(message),
             key: None,
+            heads: Vec::new(),
+            needs_mention: false,
         }
     }
 

@@ -303,7 +303,12 @@ impl Pushes {
         let Some(mut due) = self.term_led().and_then(|_| self.due(user)) else { return };
         due.head = due.head.min(before.head);
         let mentions = results.into_iter().filter_map(|news| news.ok().flatten());
-        due.items.extend(mentions.filter(|news| due.muted.iter().any(|group| group.conversation == news.conversation)));
+        for news in mentions.filter(|news| due.muted.iter().any(|group| group.conversation == news.conversation)) {
+            // A stream that has ended is an item already.
+            if due.items.iter().all(|known| (known.conversation, known.cseq) != (news.conversation, news.cseq)) {
+                due.items.push(news);
+            }
+        }
         due.items.retain(|news| news.useq <= before.head);
         due.items.sort_by_key(|news| news.useq);
         self.begin(user, &due);
@@ -356,7 +361,7 @@ impl Pushes {
         let mut retry = None;
         let owns = self.owns(&settled.user, &device, &registration).await;
         for (mut news, mut notification) in news.into_iter().filter(|_| owns != Some(false)) {
-            let is_wanted = self.messages.complete(&self.replica, &mut news, &mut notification).await.ok();
+            let is_wanted = self.messages.complete(&self.replica, &mut news, before, &mut notification).await.ok();
             if is_wanted == Some(false) {
                 settled.upto = news.useq;
                 continue;

@@ -31,7 +31,7 @@ impl ApplicationOptions {
         };
         let hook = before_send.map(|backend::BeforeSend { endpoint, timeout_ms, on_failure, types }| {
             let endpoint = open(&endpoint).context("invalid settings of the before-send hook")?;
-            let types = types.unwrap_or_else(|| backend::HookType::DEFAULT.to_vec());
+            let types = types.unwrap_or_else(|| backend::HookType::ALL.to_vec());
             anyhow::Ok(Hook { endpoint, timeout: Duration::from_millis(timeout_ms.into()), on_failure, types })
         });
         let subscriptions = subscriptions.into_iter().map(|backend::Subscription { name, endpoint, types }| {

@@ -29,6 +29,10 @@ class ModerationRoutes:
         return Call("PUT", path("users", user, "ban"), present(until=until))
 
     @route
+    def get_ban(self, user: str) -> Call[m.BanState]:
+        return Call("GET", path("users", user, "ban"))
+
+    @route
     def unban(self, user: str) -> Call[None]:
         return Call("DELETE", path("users", user, "ban"))
 

@@ -2,6 +2,8 @@
 
 use cell_types::{Cseq, GroupHistory};
 
+use cell_types::Eseq;
+
 use super::*;
 use crate::mailboxes::summary::Counterpart;
 use crate::messages::view::HistoryPage;

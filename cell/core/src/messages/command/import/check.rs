@@ -32,7 +32,7 @@ pub(super) fn refusal(tables: &Tables, import: &Import, conversation: &Conversat
         group: group.as_deref(),
         members: BTreeSet::new(),
         now,
-        retained_from: now.minus(tables.retention(id)),
+        retained_from: now.minus(tables.retention(id)?),
         previous_cseq: head,
         previous_ts: newest_ts(tables, id, conversation)?,
     };

@@ -57,7 +57,18 @@ impl State {
         let Some((useq, at)) = arrival else { return Ok(None) };
         let (conversation, with) = (group.conversation, self.counterpart(user, group.conversation)?);
         let key = self.tables.labels_of(MemberKey { user, conversation })?.key;
-        Ok(Some(PushItem { conversation, with, key, useq, cseq, at, unread_since: at, message: None }))
+        Ok(Some(PushItem {
+            conversation,
+            with,
+            key,
+            useq,
+            cseq,
+            at,
+            unread_since: at,
+            message: None,
+            heads: Vec::new(),
+            needs_mention: false,
+        }))
     }
 
     /// The conversation, if it is a group with unread messages that was muted when its newest entry came.

@@ -68,7 +68,8 @@ async fn rules_bind_clients(t: &ApiCluster) -> anyhow::Result<()> {
     }
 
     set_rules(t, &conv, json!({"send": "member", "add": "member", "slow_ms": 60_000})).await?;
-    let rules = json!({"send": "member", "add": "member", "leave": false, "members": "member", "history": "join", "join": "invited", "slow_ms": 60_000});
+    let rules = json!({"send": "member", "add": "member", "leave": false, "members": "member", "history": "join", "join": "invited", "slow_ms": 60_000,
+        "edit": true, "delete": true, "timer": true, "keep_days": 0});
     event_like(&mut ben, "state", json!({"rules": rules})).await?;
     assert_eq!(t.api.get(&path(&conv)).await?.ok()?["rules"], rules);
     apply(&mut ben, &conv, "add", add).await?;

@@ -65,7 +65,7 @@ public data class Conversation(
     public data class Peer(val read: Long = 0, @SerialName("dlvd") val delivered: Long = 0)
 }
 
-/** What the application's backend allows in a conversation. Only [slowMs] applies to a direct one. */
+/** What the application's backend allows in a conversation. A direct one has only [slowMs] and the rules after it. */
 @Serializable
 public data class Rules(
     val send: Who = Who.MEMBER,
@@ -77,6 +77,12 @@ public data class Rules(
     val join: Join = Join.INVITED,
     /** The least time between two messages of a [Role.MEMBER]. The outbox waits for it. */
     @SerialName("slow_ms") val slowMs: Long = 0,
+    val edit: Boolean = true,
+    /** Whether anybody, admins included, may delete a message for all members. */
+    val delete: Boolean = true,
+    val timer: Boolean = true,
+    /** The conversation's retention. 0 is the cluster's. */
+    @SerialName("keep_days") val keepDays: Int = 0,
 ) {
     /** The lowest role that has a permission. */
     @Serializable
