@@ -126,7 +126,7 @@ mod tests {
     /// The contents of `count` entries under an endless supply of overtaking commands (`o`), each a quarter of an
     /// entry.
     fn entries(waiting: usize, count: usize) -> Vec<String> {
-        let quarter = send(ConversationId::direct(&alice(), &alice()), ENTRY_BYTES_MAX as usize / 4 - 69);
+        let quarter = send(ConversationId::direct(&alice(), &alice()), ENTRY_BYTES_MAX as usize / 4 - 89);
         assert_eq!(quarter.weight() * 4, ENTRY_BYTES_MAX);
         let mut pending = Pending::new();
         pending.extend(repeat_n((quarter.clone(), '.'), waiting));

@@ -306,7 +306,7 @@ impl Disk {
     }
 
     /// Rows of both tables.
-    pub fn len(&self) -> Result<u64, Error> {
+    pub fn row_count(&self) -> Result<u64, Error> {
         Ok((self.rows.len()? + self.cell.len()?).saturating_add_signed(self.unfolded_rows))
     }
 

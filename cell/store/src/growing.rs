@@ -71,7 +71,7 @@ impl Growing {
         true
     }
 
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.count.into()
     }
 

@@ -267,7 +267,7 @@ spec:
                     nullable: true
                     type: integer
                   types:
-                    description: "The commands that the hook gets. Default: `send`, `edit`, `mk` and `add`."
+                    description: "The commands that the hook gets. Default: all of them."
                     items:
                       enum:
                       - send
@@ -2852,46 +2852,6 @@ spec:
                   Default: false.
                 nullable: true
                 type: boolean
-              recovery:
-                description: |-
-                  Requests disaster recovery of a cell that has permanently lost a majority of its volumes. Data that only the
-                  lost volumes held is discarded. Set by `kubectl chat recover`. If recovery is unnecessary or impossible, the
-                  operator removes this field and reports the reason in `status.notRecovered`. Default: unset.
-                nullable: true
-                properties:
-                  empty:
-                    description: |-
-                      Ranges that no replica holds any more and that restart empty, without their users' history. List them exactly as
-                      `status.notRecovered` reported them. Default: none.
-                    items:
-                      type: string
-                    nullable: true
-                    type: array
-                  from:
-                    description: |-
-                      Replica to recover from, for example `c0-1`. Choose the one with the longest log. Default: the only surviving
-                      replica; required if several survive.
-                    nullable: true
-                    type: string
-                  incarnation:
-                    description: |-
-                      Must be `status.incarnation` plus one. The request has no further effect once `status.incarnation` has reached
-                      or passed this value.
-                    format: int64
-                    maximum: 4294967295.0
-                    minimum: 1.0
-                    type: integer
-                  without:
-                    description: |-
-                      Other cells that have no data left, for example `[c1]`. They start again without their users' history.
-                      Default: none.
-                    items:
-                      type: string
-                    nullable: true
-                    type: array
-                required:
-                - incarnation
-                type: object
               restore:
                 description: |-
                   Requests a restore of this cell, and of others at the same time. Data that the source lacks is discarded. Set by
@@ -2957,8 +2917,8 @@ spec:
                 type: integer
               incarnation:
                 description: >-
-                  Incarnation of the cell. Starts at 1 and becomes the era of each restore or
-                  recovery of the cell.
+                  Incarnation of the cell. Starts at 1 and becomes the era of each restore of the
+                  cell.
                 format: int64
                 nullable: true
                 type: integer
@@ -3069,7 +3029,7 @@ spec:
                 - toldAt
                 type: object
               notRecovered:
-                description: Reason why the last `spec.restore` or `spec.recovery` request was rejected.
+                description: Reason why the last `spec.restore` request was rejected.
                 nullable: true
                 type: string
               observedGeneration:
@@ -3086,7 +3046,7 @@ spec:
                 type: string
               request:
                 description: |-
-                  The operator's response to the last `spec.restore` or `spec.recovery`. If it has neither `era` nor `report`, the
+                  The operator's response to the last `spec.restore`. If it has neither `era` nor `report`, the
                   request was refused, and `status.notRecovered` gives the reason.
                 nullable: true
                 properties:

@@ -30,7 +30,7 @@ fn scope_of(method: &str, path: &str) -> Scope {
 async fn every_route_needs_a_key_with_exactly_its_scope() {
     let api = TestApi::new();
     let guarded: Vec<_> = routes::all().iter().filter(|route| route.path != "/v1/openapi.json").collect();
-    assert_eq!(guarded.len(), 55);
+    assert_eq!(guarded.len(), 56);
     for route in guarded {
         let line = format!("{} {}", route.method, route.path.replace(['{', '}'], ""));
         let reply = api.send(request("unknown", &line), "").await;

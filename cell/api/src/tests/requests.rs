@@ -34,7 +34,7 @@ async fn reads_of_a_conversation_become_their_operations() {
         ("GET $C/messages", "", history(HistoryPage::Newest, 50)),
         ("GET $C/messages?before=3&limit=101", "", history(HistoryPage::Before(cseq), 100)),
         ("GET $C/messages?after=3", "", history(HistoryPage::After(cseq), 50)),
-        ("GET $C/messages?around=3&x=y", "", history(HistoryPage::Around(cseq), 50)),
+        ("GET $C/messages?around=3", "", history(HistoryPage::Around(cseq), 50)),
         ("GET $C/messages?since=3", "", history(HistoryPage::Since(Eseq::new(3)), 50)),
         ("GET $C/messages/3", "", Op::Message(cseq)),
         ("GET $C/pins", "", Op::Pins),
@@ -288,4 +288,18 @@ async fn bad_input_names_its_field_and_never_reaches_the_backend() {
     }
     assert_eq!(api.send(request("all", profile), b"{\"x\":\"\xff\"}".to_vec()).await.problem(), (400, "bad_request"));
     assert_eq!(*api.backend.requests.lock().unwrap(), []);
+}
+
+#[tokio::test]
+async fn a_mistyped_parameter_or_field_is_refused() {
+    let api = TestApi::new();
+    for (line, json) in [
+        ("GET /v1/conversations?tags=clinic", ""),
+        ("POST /v1/groups", r#"{"name":"Team","users":[],"rule":{}}"#),
+        ("POST /v1/directs", r#"{"users":["a","b"],"tag":"x"}"#),
+        ("PATCH $C", r#"{"name":"Team","tag":"x"}"#),
+        ("PATCH $C", r#"{"rules":{"keep_days":39}}"#),
+    ] {
+        assert_eq!(api.call(line, json).await.problem(), (400, "bad_request"), "{line} {json}");
+    }
 }

@@ -74,8 +74,6 @@ pub struct Registered {
     pub retired: bool,
 }
 
-/// A range this cell owns.
-
 /// An Ed25519 key that signs resume tokens. It is replicated inside the cell, and shared with gateways without storage.
 /// Other cells get only the public key.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -9,7 +9,7 @@ const ENTITY_USER: u8 = 1;
 const ENTITY_CONVERSATION: u8 = 1;
 
 /// An [`Entity`] as a user or a conversation.
-pub(crate) trait ChatEntity {
+pub(crate) trait ChatEntity: Copy {
     fn user(user: UserKey) -> Self;
     fn conversation(conversation: ConversationId) -> Self;
     fn as_user(self) -> Option<UserKey>;

@@ -94,7 +94,7 @@ impl Rewrite {
         let (disk, keys) = self.journal.take();
         write(&self.database, self.schema, |writer| {
             self.walk.copy_changed(&disk, &keys, writer)?;
-            if writer.len()? != disk.len()? || writer.total_bytes()? != disk.total_bytes() {
+            if writer.row_count()? != disk.row_count()? || writer.total_bytes()? != disk.total_bytes() {
                 return Err(Error::Rewrite("the copy differs from the original in its number of rows or bytes"));
             }
             writer.set_progress(None)

@@ -249,7 +249,7 @@ impl<'t> Writer<'t> {
     }
 
     /// Rows of both tables, without the mark of a snapshot being received.
-    pub fn len(&self) -> Result<u64, Error> {
+    pub fn row_count(&self) -> Result<u64, Error> {
         let mark = u64::from(self.progress()?.is_some());
         Ok(self.rows.len().map_err(storage)? + self.cell.len().map_err(storage)? - mark)
     }

@@ -5,7 +5,7 @@ use crate::tree::{self, GENERATED, TextFile};
 
 #[test]
 fn every_generated_file_is_compared_by_a_test_of_its_crate() {
-    tree::assert_none("no Rust test of its crate reads", &unread(&tree::text_files()));
+    tree::assert_none("no test of its crate reads", &unread(&tree::text_files()));
 }
 
 #[test]
@@ -26,8 +26,10 @@ fn unread(files: &[TextFile]) -> Vec<String> {
     let generated = files.iter().filter(|file| is_generated(&file.path));
     let untested = generated.filter(|generated| {
         let (folder, name) = (crate_of(&generated.path, files), generated.path.rsplit('/').next().unwrap_or_default());
-        let tests = files.iter().filter(|file| file.path.starts_with(&folder) && file.path.ends_with(".rs"));
-        !tests.into_iter().any(|test| test.text.contains("#[test]") && test.text.contains(name))
+        let is_test = |file: &TextFile| {
+            file.path.ends_with(".test.ts") || (file.path.ends_with(".rs") && file.text.contains("#[test]"))
+        };
+        !files.iter().any(|file| file.path.starts_with(&folder) && is_test(file) && file.text.contains(name))
     });
     untested.map(|file| file.path.clone()).collect()
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use cell_store::Error;
 use cell_types::{ConversationId, Cseq, Eseq, KeyRange, Level, PlacementKey, Timestamp, UserId};
 
-use self::addressing::{blank_for_erased, concerns, direct_addressee, since};
+use self::addressing::{blank_for_erased, concerns, direct_addressee, event_for, last_head, since};
 use crate::groups::command::broadcast_head::{commands_per_turn, round_begins_with};
 use crate::groups::command::recall::last_in_full;
 use crate::groups::row::group::{ChangeKey, Group, GroupMember, MemberEvent};
@@ -20,7 +20,7 @@ use crate::mailboxes::command::withdrawn::WITHDRAWN_MAX;
 use crate::mailboxes::row::outbox::OutboxKey;
 use crate::mailboxes::row::receipt::{DeliveredReceiptKey, OwnReadKey, ReadReceiptKey};
 use crate::mailboxes::row::withdrawal::WithdrawalKey;
-use crate::mailboxes::stored::{Amendment, Lineage, MailboxKind};
+use crate::mailboxes::stored::{Lineage, MailboxKind};
 use crate::messages::query::events::Events;
 use crate::messages::query::frame_size::{DECODED_BYTES_MAX, MESSAGE_OVERHEAD, entry_bytes};
 use crate::messages::row::conversation::Conversation;
@@ -37,47 +37,6 @@ const EVENTS_SCANNED_MAX: u64 = 1_024;
 /// The most events that a resync sends to a restored mailbox that has nothing of a conversation. Beyond that it sends a
 /// head.
 const REFILLED_MAX: u64 = 1_000;
-
-/// The longest body that is repeated with each pending edit. Every edit event carries the message's current body.
-const REPEATED_LEN_MAX: usize = 1 << 10;
-
-/// Reads an event for a member. An edit with a long body becomes a placeholder if a later edit `is_delivered`.
-/// Otherwise each of many short edits would copy the final body to every member.
-fn event_for(
-    stored: &mut Events<'_>,
-    member: Option<&GroupMember>,
-    (eseq, newest): (Eseq, Eseq),
-    is_delivered: impl FnOnce(Eseq) -> bool,
-) -> Result<MailboxKind, Error> {
-    let event = stored.get(eseq)?;
-    if let MailboxKind::Amended { conversation, cseq, amendment: Amendment::Edited(body), .. } = &event
-        && body.as_bytes().len() > REPEATED_LEN_MAX
-        && let Some((_, period_end)) = member.and_then(|member| member.periods.get(member.period_at(eseq)?))
-        && stored
-            .next_revision(*cseq, eseq, period_end.unwrap_or(newest).min(Eseq::new(eseq.get() + EVENTS_SCANNED_MAX)))?
-            .is_some_and(is_delivered)
-    {
-        return Ok(MailboxKind::Hidden { conversation: *conversation, cseq: *cseq });
-    }
-    Ok(event)
-}
-
-/// The head of a large group at the time when a member left it, if the member `missed` an event of their last
-/// membership period.
-fn last_head(
-    stored: &mut Events<'_>,
-    (id, conversation): (ConversationId, &Conversation),
-    member: &GroupMember,
-    missed: Eseq,
-) -> Result<Option<MailboxKind>, Error> {
-    let Some(&(joined, Some(left))) = member.periods.last() else { return Ok(None) };
-    if missed < joined || left <= conversation.floor.eseq {
-        return Ok(None);
-    }
-    let otherwise = if left.get() - joined.get() > EVENTS_SCANNED_MAX { conversation.head } else { Cseq::ZERO };
-    let cseq = stored.message_before(left, EVENTS_SCANNED_MAX)?.unwrap_or(otherwise);
-    Ok((cseq > member.since).then_some(MailboxKind::Head { conversation: id, cseq, eseq: Eseq::new(left.get() - 1) }))
-}
 
 /// A pending delivery for one user, whose home may be another cell.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -58,7 +58,7 @@ impl SnapshotReader {
             applied,
             membership,
             digest,
-            rows: disk.len()?,
+            rows: disk.row_count()?,
         };
         Ok(Self { disk, header })
     }

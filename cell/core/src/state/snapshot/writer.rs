@@ -35,7 +35,7 @@ impl SnapshotWriter {
         }
         let progress = Progress { header, after: None, is_complete: false };
         disk::write(&database, &SCHEMA, |writer| {
-            if writer.len()? != 0 || writer.progress()?.is_some() {
+            if writer.row_count()? != 0 || writer.progress()?.is_some() {
                 return Err(Error::BadChunk("the database is not empty"));
             }
             writer.set_progress(Some(&encode(&progress)))
@@ -106,7 +106,7 @@ impl SnapshotWriter {
             return Err(Error::UnfinishedSnapshot);
         }
         disk::write(&self.database, &SCHEMA, |writer| {
-            let is_whole = writer.len()? == self.progress.header.rows;
+            let is_whole = writer.row_count()? == self.progress.header.rows;
             if !is_whole && !is_planted(Planted::DedupeNotInSnapshot) {
                 return Err(Error::BadChunk("the row count does not match the snapshot header"));
             }

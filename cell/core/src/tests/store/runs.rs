@@ -77,7 +77,7 @@ fn an_idle_cell_folds_all_runs_and_then_counts_only_the_tree() {
     let disk = cell.state.tables.disk();
     assert_eq!(disk.runs(), 0);
     assert_eq!(
-        disk.len().unwrap() as usize,
+        disk.row_count().unwrap() as usize,
         ["rows", "cell"].map(|name| super::stored(disk, name).len()).iter().sum::<usize>()
     );
     assert!(disk.stored_bytes() < stored);

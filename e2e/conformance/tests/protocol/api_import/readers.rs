@@ -45,7 +45,7 @@ async fn the_final_export_brings_removals_settings_and_later_messages() -> anyho
 }
 
 #[tokio::test]
-async fn a_former_member_of_a_large_channel_reads_nothing_after_their_last_message() -> anyhow::Result<()> {
+async fn a_former_member_of_a_large_channel_reads_nothing_of_it() -> anyhow::Result<()> {
     let t = ApiCluster::single(json!({"retention": {"directDays": 10_000, "groupDays": 10_000}})).await?;
     let members = Vec::from_iter((2..300).map(|number| format!("U{number}")));
     let group = import(&t, json!({"members": members}), &[post(1, "U1", json!({})), post(2, "U2", json!({}))]).await?;
@@ -55,6 +55,6 @@ async fn a_former_member_of_a_large_channel_reads_nothing_after_their_last_messa
         .await?
         .request(json!({"t": "hist", "conv": group["conv"], "since": 0}))
         .await?;
-    assert_eq!(column(&page["msgs"], "/cseq"), [1], "{page}");
+    assert_eq!(page["msgs"], json!([]), "{page}");
     t.finish().await
 }

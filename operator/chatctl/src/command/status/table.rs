@@ -137,13 +137,14 @@ mod tests {
     #[test]
     fn the_level_is_shown_and_so_is_an_upgrade_that_is_waiting_to_be_finalized() {
         let mut view = View::example();
-        assert_eq!(render(&view)[0].last().unwrap(), &format!("  feature level {}", Level::NEWEST));
+        let line = |view: &View| render(view).concat().into_iter().find(|line| line.contains("feature level")).unwrap();
+        assert_eq!(line(&view), format!("  feature level {}", Level::NEWEST));
 
         let replica = status(&mut view.observed, "c0");
         (replica.level, replica.level_supported) = (Level::OLDEST, Level::NEWEST);
-        assert_eq!(render(&view)[0].last().unwrap(), "  feature level 7; the upgrade to level 8 is being finalized");
+        assert_eq!(line(&view), "  feature level 7; the upgrade to level 8 is being finalized");
         view.desired.finalize = Policy::Manual;
-        assert!(render(&view)[0].last().unwrap().contains("level 8 is waiting to be finalized"));
+        assert!(line(&view).contains("level 8 is waiting to be finalized"));
     }
 
     #[test]
