@@ -409,7 +409,8 @@ fn remove_additions(actual: &mut Value, recorded: &Value) {
 }
 
 /// Omits what changes with age: message IDs, the mailbox's copies in `last`, the body of an expired message, and unread
-/// counts, which follow from `head`, `read` and the messages that have not expired.
+/// counts, which follow from `head`, `read` and the messages that have not expired. It also omits the rules of level 8 that
+/// have their defaults.
 fn stable(value: &Value, now_ms: u64) -> Value {
     match value {
         Value::Array(items) => items.iter().map(|item| stable(item, now_ms)).collect(),
@@ -417,6 +418,9 @@ fn stable(value: &Value, now_ms: u64) -> Value {
             let is_expired = value["exp"].as_u64().is_some_and(|exp| exp < now_ms + MINUTE_MS);
             let omitted: &[&str] = if is_expired { &["mid", "last", "body", "deleted"] } else { &["mid", "last"] };
             let kept = fields.iter().filter(|(name, _)| *name != "unread" && !omitted.contains(&name.as_str()));
+            let later_rules = json!({"edit": true, "delete": true, "timer": true, "keep_days": 0});
+            let kept =
+                kept.filter(|(name, field)| !fields.contains_key("slow_ms") || later_rules.get(name) != Some(field));
             Value::Object(kept.map(|(name, field)| (name.clone(), stable(field, now_ms))).collect())
         }
         other => other.clone(),
