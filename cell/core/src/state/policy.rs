@@ -84,7 +84,7 @@ impl Group {
     /// Whether the member's devices may hold messages from before joining, which the history once showed. Those must learn of every
     /// edit and deletion.
     pub(crate) fn has_shown_all_to(&self, member: &GroupMember) -> bool {
-        self.history == GroupHistory::All || member.periods.first().is_some_and(|(joined, _)| *joined <= self.closed_at)
+        self.history == GroupHistory::All || member.joined_at().is_some_and(|joined| joined <= self.closed_at)
     }
 }
 

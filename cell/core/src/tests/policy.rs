@@ -267,6 +267,9 @@ fn viewers_and_former_members_report_what_they_could_see() {
 fn a_deletion_reaches_those_who_could_read_the_message_before_the_history_was_closed() {
     let mut scene = Scene::new(Kind::Small, MemberRole::Member);
     scene.members(MemberChange::Add, "early", None);
+    scene.members(MemberChange::Add, "late", None);
+    // The next owner of this ID has seen nothing.
+    scene.erase("late");
     scene.set(RulesChange { history: Some(GroupHistory::Join), ..RulesChange::default() });
     scene.members(MemberChange::Add, "late", None);
     let since = HistoryPage::Since(scene.cell.state.describe(scene.id).unwrap().unwrap().eseq);

@@ -36,9 +36,10 @@ fn gateways_follow_restores() {
 
 #[test]
 fn a_gateway_that_reaches_no_cell_becomes_unready_and_disconnects_its_clients() {
-    let faults = vec![GatewayFault { after_ms: 1_000, for_ms: 40_000, what: GatewayFaultKind::CutOff }];
+    // The gateway must have clients by then.
+    let faults = vec![GatewayFault { after_ms: 5_000, for_ms: 40_000, what: GatewayFaultKind::CutOff }];
     let gateways = vec![GatewayPlan { faults, ..GatewayPlan::default() }];
-    let plan = Plan::without_faults(1, Sizes { gateways, users: 6, chaos_ms: 1_000, ..Sizes::typical() });
+    let plan = Plan::without_faults(1, Sizes { gateways, users: 6, chaos_ms: 5_000, ..Sizes::typical() });
     let logs = "cell_server=warn,e2e_sim::client::tap=trace".into();
     let outcome = simulation::run(&plan, &TraceMode::Verbose { logs });
     assert_eq!(outcome.findings, []);
